@@ -13,7 +13,6 @@
 	"\n"                                                                  \
 	"Waits for the lock NAME, runs COMMAND while holding it, and exits\n" \
 	"with COMMAND's status. It works on a plain directory, too.\n"        \
-	"-w limits the wait for the lock, and -t only that for a reply.\n"    \
 	"\nExamples:\n"                                                       \
 	"  $ kv-lock deploy echo deploying\n"                                 \
 	"  $ kv-lock -n --hold 1h report echo sent\n"

@@ -27,8 +27,7 @@
 	"input,\n"                                                            \
 	"and deletes the job if that succeeds. retry moves dead letters "     \
 	"back.\n"                                                             \
-	"wait returns when the queue is empty. -t limits only the wait for\n" \
-	"a reply. With -n, a worker that has run its jobs exits 0.\n"         \
+	"wait returns when the queue is empty.\n"                             \
 	"Options come before PREFIX. It works on a plain directory, too.\n"   \
 	"\nExamples:\n"                                                       \
 	"  $ kv-queue add mail: 'to ada'\n"                                   \

@@ -95,7 +95,7 @@ void options_add_client(struct options *o, struct kv_options *where,
 		 .abbreviation = 1},
 		{.help = "                         (neither: $KV_ADDR or "
 			 "$KV_DIR, then 127.0.0.1:65432)"},
-		{"timeout", 't', "SECONDS", "give up after this time (5)",
+		{"timeout", 't', "SECONDS", "wait this long for each reply (5)",
 		 .small = &where->timeout_ms, .unit = OPTION_SECONDS, .min = 1,
 		 .abbreviation = o->t_is_timeout},
 		{0},
@@ -155,11 +155,13 @@ static int take_help(void *context, const char *arg)
 {
 	const struct options *o = context;
 	const char *heading = "\nFor older scripts:\n";
+	const char *examples = strstr(o->usage, "\nExample");
 	struct out out;
 
 	(void)arg;
+	assert(examples != NULL);
 	out_init(&out, STDOUT_FILENO, "standard output");
-	buf_printf(&out.buf, "%s\n", o->usage);
+	buf_printf(&out.buf, "%.*s\n", (int)(examples - o->usage), o->usage);
 	for (size_t i = 0; i < o->n; i++) {
 		const struct option_row *row = &o->entries[i].row;
 
@@ -178,6 +180,7 @@ static int take_help(void *context, const char *arg)
 		heading = "";
 		write_superseded(&out.buf, o, &o->entries[i]);
 	}
+	buf_append_str(&out.buf, examples);
 	return FINISHED + program_end(&out, 0);
 }
 

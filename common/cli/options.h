@@ -61,7 +61,7 @@ struct option_row {
 
 struct options {
 	/* Set by the program: */
-	const char *usage;   /* the help before the options */
+	const char *usage;   /* the help; its examples are printed last */
 	const char *command; /* the subcommand, or NULL */
 	bool has_command;    /* argv[1] is that, and is skipped */
 	bool stops;	     /* the first operand ends the options */

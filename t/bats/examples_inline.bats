@@ -50,12 +50,14 @@ stand_in() {
 
 need() { command -v "$1" >/dev/null || skip "needs $1"; }
 
-@test "each --help has one or two examples, which succeed" {
+@test "each --help ends with one or two examples, which succeed" {
 	for source in "$source_dir"/cmd/kv-*; do
 		export KV_DIR=${source##*/}.kv
 		printf '%s\t%s\n' colour blue app:port 8080 \
 			user:1 '{"name":"Ada","city":"York"}' | kv-set --bulk
-		"${source##*/}" --help | sed -n 's/^  \$ //p' >examples
+		"${source##*/}" --help | sed -E '1,/^Examples?:$/d' >ending
+		run -1 grep -v '^  \$ ' ending
+		cut -c 5- ending >examples
 		assert_regex "$(wc -l <examples)" '^[12]$'
 		TMPDIR=$PWD run -0 timeout 60 bash -euxo pipefail examples 3>&-
 	done

@@ -107,7 +107,9 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 {
 	bool *for_worker = &h->has_worker_option;
 	struct option_row rows[] = {
-		{"no-wait", 'n', NULL, "exit 1 instead of waiting",
+		{"no-wait", 'n', NULL,
+		 is_queue ? "exit instead of waiting"
+			  : "exit 1 instead of waiting",
 		 .given = &h->no_wait, .abbreviation = 1,
 		 .commands = "work wait"},
 		{"nonblock", 0, NULL, "the same as --no-wait",
