@@ -1,5 +1,5 @@
-# scripts.bats - the scripts of kv-scripts(7) and kv-protocol(7) do what they
-# are for, in a shell that has nothing but what POSIX says.
+# scripts.bats - the scripts of kv-scripts(7) do what they are for, in a shell
+# that has nothing but what POSIX says.
 
 setup() {
 	load helper
@@ -29,7 +29,7 @@ script() {
 	awk -v title=".Ss $1" '/^\.S[hs]/ { here = $0 == title }
 		/^\.Ed/ { on = 0 } on { print }
 		/^\.Bd -literal/ && here { on = 1 }' \
-		"$source_dir"/man/kv-{scripts,protocol}.7 |
+		"$source_dir/man/kv-scripts.7" |
 		sed 's/\\e/\\/g; s/\\&//g' >script
 	[ -s script ]
 }
@@ -61,14 +61,6 @@ script() {
 	[ "${output:0:9}" = "${output:9}" ]
 }
 
-@test "the cart has what was put in, and is emptied" {
-	script 'Lists, hashes and sets'
-	run -0 timeout 60 sh script
-	assert_output $'cart:42:apples\t3\ncart:42:bread\t2\n2'
-	run -0 kv-get --count
-	assert_output 0
-}
-
 @test "the configuration is read back, and has a default" {
 	script 'A configuration'
 	run -0 timeout 60 sh script
@@ -95,13 +87,6 @@ script() {
 	done
 	ended 0 "${workers[@]}"
 	[ "$(kv-get visits)" -eq 2048 ]
-}
-
-@test "the session is shared with Python" {
-	serve
-	script 'A client in Python'
-	run -0 timeout 60 sh script 3>&-
-	assert_line --partial 'ada, renewed'
 }
 
 awkward=('' - -n ' a  b ' '%s 100%' 'C:\new\c\001' $'a\tb\nc\r' $'\0017\377é'
@@ -135,8 +120,8 @@ cut_off() {
 
 # bats test_tags=full
 @test "without a server each recipe fails and prints no result" {
-	for title in 'A cache' 'Lists, hashes and sets' \
-		'A configuration' 'Reacting to changes' 'A counter' \
+	for title in 'A cache' 'A configuration' \
+		'Reacting to changes' 'A counter' \
 		'Renaming a prefix' 'Deleting what a search finds' \
 		'Undoing a change'; do
 		for variant in script unseeded; do
@@ -147,9 +132,6 @@ cut_off() {
 			assert_output ''
 		done
 	done
-	unseeded 'A client in Python'
-	run -69 --separate-stderr recipe
-	assert_output ''
 }
 
 @test "the recipes run under kv_setup" {
@@ -166,9 +148,6 @@ cut_off() {
 			run -0 recipe
 		fi
 	done
-	script 'A client in Python'
-	run -0 recipe
-	kv_assert_value session:42 'ada, renewed'
 }
 
 @test "exactly what a search finds is deleted, whatever its key" {
@@ -266,15 +245,6 @@ cut_off() {
 	done
 }
 
-@test "the cart may be empty or hold awkward values" {
-	unseeded 'Lists, hashes and sets'
-	store s $'cart:42:a\nb' $'\t'
-	run -0 recipe
-	assert_output $'cart:42:a\\nb\t\\t\n1'
-	run -0 recipe
-	assert_output 0
-}
-
 @test "the configuration may be empty, and is unescaped exactly" {
 	unseeded 'A configuration'
 	store s other 1
@@ -319,17 +289,4 @@ cut_off() {
 	assert_output $'visits\t-42'
 	cut_off kv-set
 	run -69 recipe
-}
-
-# bats test_tags=full
-@test "the session may be missing or hold awkward values" {
-	serve
-	unseeded 'A client in Python'
-	run -1 recipe
-	assert_line 'no such session'
-	for value in "${awkward[@]}"; do
-		store s session:42 "$value"
-		recipe >out
-		printf '%s, renewed' "$value" | cmp - out
-	done
 }
