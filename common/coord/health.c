@@ -28,6 +28,14 @@ void health_forget(struct health_reports *h, uint64_t id)
 	h->due_ms = 0;
 }
 
+/* These words are part of the protocol. */
+bool health_is_loss(const char *state)
+{
+	return strstr(state, "to be repaired") != NULL ||
+	       strstr(state, "damaged") != NULL ||
+	       strstr(state, "failed") != NULL;
+}
+
 const struct health_report *health_find(const struct health_reports *h,
 					const char *name, uint64_t now_ms)
 {

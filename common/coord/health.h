@@ -35,6 +35,8 @@ void health_take(struct health_reports *h, const struct frame *f,
 		 uint64_t now_ms);
 /* The link to that member has broken. */
 void health_forget(struct health_reports *h, uint64_t id);
+/* Whether a node in that state lacks data, or cannot use its store. */
+bool health_is_loss(const char *state);
 /* The newest report from the node of that name; NULL if it has expired. */
 const struct health_report *health_find(const struct health_reports *h,
 					const char *name, uint64_t now_ms);

@@ -86,8 +86,8 @@ struct primary_options {
 	bool masterless;
 	uint64_t group_log_bytes; /* of a segment, and of the retained log */
 	size_t locks_max;	  /* held at once */
-	/* Whether the members may be changed now, and that one may become a
-	 * voter; 0: none does. NULL: at any time. */
+	/* Whether that learner may become a voter now; with 0, whether a voter
+	 * may be taken out. NULL: at any time. */
 	bool (*may_change)(void *arg, uint64_t id);
 	/* What else belongs to the node is so damaged that it could not start
 	 * again: it is to be filled anew. NULL: nothing else does. */

@@ -5,6 +5,11 @@
  * caught up is not part of the command. Every leader does it, so that a change
  * of leaders in between leaves nothing half done. The command only waits for
  * that, in admin.joins, where it holds up no other.
+ *
+ * A client may give up that wait, and repeat the command at another leader. So
+ * the log records the ID that each addition or repair has given out. A repair's
+ * record is deleted when its client gets the reply; until then, repeating the
+ * command resumes it.
  */
 #include "coord/primary/primary_impl.h"
 
@@ -34,6 +39,11 @@
 /* How often the leader looks whether a learner can be promoted. */
 #define PROMOTE_MS 50u
 
+/* System keys; the node's name follows. */
+#define ADDED_KEY KEY_SYSTEM_PREFIX "added:"
+#define REPAIRED_KEY KEY_SYSTEM_PREFIX "repaired:"
+#define RECORD_KEY_MAX (sizeof(REPAIRED_KEY) + MEMBER_NAME_MAX)
+
 static void answer(struct primary *p, struct admin_command *c, int code,
 		   const char *message)
 {
@@ -61,6 +71,41 @@ __attribute__((format(printf, 3, 4))) static void fail(struct primary *p,
 	answer(p, &p->admin.command, code, text);
 }
 
+/* ---- records of commands ---- */
+
+static struct slice record_key(char key[RECORD_KEY_MAX], const char *prefix,
+			       const struct member *m)
+{
+	snprintf(key, RECORD_KEY_MAX, "%s%s", prefix, m->name);
+	return slice_str(key);
+}
+
+/* Best effort: the data is safe with or without a record. */
+static void write_record(struct primary *p, const char *prefix,
+			 const struct member *m, enum change_kind kind)
+{
+	char key[RECORD_KEY_MAX], id[8];
+	const struct change c = {
+		.kind = kind,
+		.key = record_key(key, prefix, m),
+		.value = slice_of(id, kind == CHANGE_SET ? sizeof(id) : 0),
+	};
+
+	put_le64(id, m->id);
+	(void)store_log_propose(p->store, &c, 1);
+}
+
+static bool has_record(struct primary *p, const char *prefix,
+		       const struct member *m)
+{
+	char key[RECORD_KEY_MAX];
+	struct slice id;
+
+	return store_system_get(p->store, record_key(key, prefix, m), &id) ==
+		       0 &&
+	       id.len == 8 && get_le64(id.data) == m->id;
+}
+
 /* ---- changes of the members ---- */
 
 /* What the members would be then; KV_EUNAVAILABLE: not now. */
@@ -68,8 +113,10 @@ static int plan(const struct primary *p, enum raft_change kind, uint64_t id,
 		struct raft_members *next)
 {
 	const struct primary_options *o = &p->options;
+	const struct member *m = members_find(primary_members(p), id);
+	bool changes_voters = kind == RAFT_PROMOTE || (m != NULL && m->voter);
 
-	if (o->may_change != NULL &&
+	if (changes_voters && o->may_change != NULL &&
 	    !o->may_change(o->arg, kind == RAFT_PROMOTE ? id : 0))
 		return KV_EUNAVAILABLE;
 	return raft_change(p->core.raft, kind, id, next);
@@ -224,46 +271,75 @@ void primary_end_alone(struct primary *p)
 	(void)primary_save(p); /* or it is dead */
 }
 
+/* Whether `copies` are a majority of those who will be members, while some are
+ * being repaired. A new node takes no copy away, so it does not count yet.
+ * False was answered. */
+static bool keeps_majority(struct primary *p, unsigned voters, unsigned copies)
+{
+	const struct admin_command *c = &p->admin.command;
+	const struct members *list = primary_members(p);
+	unsigned n = voters + (c->kind == CLUSTER_REPAIR);
+	const struct member *erased = NULL;
+
+	for (const struct member *m = list->list; m < list->list + list->n; m++)
+		if (!m->voter && !has_record(p, ADDED_KEY, m)) {
+			erased = m;
+			n++;
+		}
+	if (erased == NULL || copies > n / 2)
+		return true;
+	fail(p, KV_EUNAVAILABLE,
+	     "'%s' is being synchronised, so without '%s' only %u of %u nodes "
+	     "would have the data: wait for that copy, or if its node is gone, "
+	     "remove that",
+	     erased->name, c->member.name, copies, n);
+	return false;
+}
+
 /* Whether the others could agree on anything without it. False: not known yet,
  * or no, which was answered. */
-static bool others_can_do_without(struct primary *p)
+static bool others_can_do_without(struct primary *p, const struct member *m)
 {
 	const struct admin_command *c = &p->admin.command;
 	unsigned voters = 0, there = 0;
 	struct raft_status status;
 
+	if (!m->voter)
+		return true;
 	raft_status(p->core.raft, &status);
-	/* Until then one may count as active who was gone before. */
-	if (p->now <= c->begun_ms + status.active_ms)
-		return false;
 	for (unsigned i = 0; i < status.npeers; i++) {
 		const struct raft_peer_status *peer = &status.peers[i];
 
-		if (!peer->voter || peer->id == c->member.id)
+		if (!peer->voter || peer->id == m->id)
 			continue;
 		voters++;
 		there += (peer->id == p->state.id || peer->active) &&
 			 !primary_has_lost(p, peer->id);
 	}
-	if (!c->member.voter || there > voters / 2)
-		return true;
+	/* Until then one may count as active who was gone before. */
+	if (p->now <= c->begun_ms + status.active_ms) {
+		(void)keeps_majority(p, voters, voters);
+		return false;
+	}
+	if (there > voters / 2)
+		return keeps_majority(p, voters, there);
 	fail(p, KV_ECONDITION,
 	     "'%s' cannot be %s now: %u of the other nodes are reachable and "
 	     "%u are needed; bring the others back first",
-	     c->member.name, c->kind == CLUSTER_REMOVE ? "removed" : "repaired",
-	     there, voters / 2 + 1);
+	     m->name, c->kind == CLUSTER_REMOVE ? "removed" : "repaired", there,
+	     voters / 2 + 1);
 	return false;
 }
 
 static void step_remove(struct primary *p)
 {
 	struct admin_command *c = &p->admin.command;
-	bool gone = members_find(primary_members(p), c->member.id) == NULL;
+	const struct member *m = members_find(primary_members(p), c->member.id);
 	int r = 0;
 
-	if (gone && primary_list_is_committed(p))
+	if (m == NULL && primary_list_is_committed(p))
 		answer(p, &p->admin.command, 0, NULL);
-	else if (!gone && others_can_do_without(p))
+	else if (m != NULL && others_can_do_without(p, m))
 		r = drop_member(p);
 	if (r != 0 && r != KV_EUNAVAILABLE)
 		fail(p, r,
@@ -326,6 +402,18 @@ static void begin_join(struct primary *p)
 	p->admin.command.phase = ADMIN_IDLE;
 }
 
+static void report_join(struct primary *p, struct admin_command *c,
+			const struct member *m)
+{
+	if (c->kind == CLUSTER_REPAIR &&
+	    (c->presence == NULL || *c->presence == CLIENT_CONNECTED)) {
+		if (primary_is_busy(p) || admin_hands_over(&p->admin))
+			return;
+		write_record(p, REPAIRED_KEY, m, CHANGE_DELETE);
+	}
+	answer(p, c, 0, NULL);
+}
+
 static void step_join(struct primary *p, struct admin_command *c)
 {
 	const struct member *m =
@@ -335,7 +423,7 @@ static void step_join(struct primary *p, struct admin_command *c)
 
 	assert(m != NULL); /* see cancel_join() */
 	if (m->voter && primary_list_is_committed(p))
-		answer(p, c, 0, NULL);
+		report_join(p, c, m);
 	else if (snapshots_out_lack(&p->snapshots, m->id) &&
 		 primary_lacks_values(p) && primary_heals_in_vain(p))
 		r = err_set(KV_EDAMAGED,
@@ -362,27 +450,39 @@ static void step_add(struct primary *p)
 {
 	int r = add_learner(p);
 
-	if (r == 0)
+	if (r == 0) {
+		write_record(p, ADDED_KEY, &p->admin.command.member,
+			     CHANGE_SET);
 		begin_join(p);
-	else if (r != KV_EUNAVAILABLE)
+	} else if (r != KV_EUNAVAILABLE) {
 		fail(p, r, "'%s' cannot be added: %s",
 		     p->admin.command.member.name,
 		     r == KV_ETOOBIG ? "too many nodes" : err_text());
+	}
 }
 
 static void step_repair(struct primary *p)
 {
 	struct admin_command *c = &p->admin.command;
+	const struct member *m = members_find(primary_members(p), c->member.id);
 	int r;
 
-	if (!others_can_do_without(p))
+	assert(m != NULL); /* see admin_takes_out() */
+	if ((!m->voter || has_record(p, REPAIRED_KEY, m)) &&
+	    !primary_needs_repair(p, m)) {
+		begin_join(p);
+		return;
+	}
+	if (!others_can_do_without(p, m))
 		return;
 	r = primary_replace(p, &c->member, 0);
-	if (r == 0)
+	if (r == 0) {
+		write_record(p, REPAIRED_KEY, &c->member, CHANGE_SET);
 		begin_join(p);
-	else if (r != KV_EUNAVAILABLE)
+	} else if (r != KV_EUNAVAILABLE) {
 		fail(p, r, "'%s' cannot be repaired: %s", c->member.name,
 		     err_text());
+	}
 }
 
 /* What was carried out is to be answered first: the next leader could not say
@@ -692,6 +792,7 @@ void primary_admin(struct primary *p, const struct request *req,
 		.kind = req->order.kind,
 		.begun_ms = p->now,
 		.deadline_ms = p->now + STEP_MS,
+		.presence = req->source.presence,
 		.fn = fn,
 		.arg = arg,
 	};

@@ -21,6 +21,7 @@ struct admin_command {
 	struct member member;
 	uint64_t begun_ms, deadline_ms;
 	uint64_t match, moved_ms; /* of an heir; when that last grew */
+	const _Atomic(enum presence) *presence; /* of its client; or NULL */
 	coord_reply_fn *fn;
 	void *arg;
 };

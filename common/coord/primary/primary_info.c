@@ -245,6 +245,15 @@ static const char *member_health(struct primary *p, const struct member *m)
 	return report->state;
 }
 
+bool primary_needs_repair(struct primary *p, const struct member *m)
+{
+	const struct health_report *r =
+		health_find(&p->health, m->name, p->now);
+
+	return primary_has_lost(p, m->id) ||
+	       (r != NULL && r->id == m->id && health_is_loss(r->state));
+}
+
 void primary_add_health(struct primary *p, struct info_lines *l)
 {
 	const struct members *list = known_members(p);

@@ -45,6 +45,14 @@ static bool is_awaited(const struct quorum *q)
 	return q->now < q->sweep.awaited_ms;
 }
 
+/* Who takes part in a new pass. Taking a voter out needs one over the voters
+ * only, and must not wait until a learner is filled. */
+static unsigned participants(const struct quorum *q)
+{
+	return quorum_who_is_up(q) &
+	       (q->now < q->sweep.voters_only_ms ? q->group.voters : ~0u);
+}
+
 bool quorum_sweep_is_urgent(const struct quorum *q)
 {
 	return has_backlog(q) || is_awaited(q);
@@ -155,7 +163,7 @@ static void begin_pass(struct quorum *q)
 	struct sweep *s = &q->sweep;
 	struct raft_status core;
 
-	s->members = quorum_who_is_up(q);
+	s->members = participants(q);
 	assert((s->members & ~s->heard[1]) == 0);
 	if (!quorum_is_majority(&q->group, s->members)) {
 		rest(q, MARK_MS);
@@ -233,13 +241,14 @@ static void step_ranges(struct quorum *q)
 
 /* ---- turns ---- */
 
-/* One of its members is gone, or a learner has come that it leaves out. */
+/* One of its members is gone, or it is not over the right learners. */
 static bool is_futile(const struct quorum *q)
 {
 	const struct sweep *s = &q->sweep;
 	unsigned up = quorum_who_is_up(q), down = s->members & ~up;
 
-	if ((up & s->heard[1] & ~q->group.voters & ~s->members) != 0)
+	if ((participants(q) & s->heard[1] & ~q->group.voters & ~s->members) ||
+	    (s->members & up & ~participants(q)))
 		return true;
 	for (unsigned i = 0; i < q->group.members.n; i++)
 		if (down >> i & 1 &&
@@ -373,6 +382,8 @@ bool quorum_sweep_may_change(void *arg, uint64_t id)
 	if (is_filled && quorum_is_majority(&q->group, filled))
 		return true;
 	q->sweep.awaited_ms = q->now + REST_MS;
+	if (id == 0)
+		q->sweep.voters_only_ms = q->sweep.awaited_ms;
 	return false;
 }
 

@@ -43,8 +43,9 @@ struct sweep {
 	uint64_t rest_ms;    /* when it can begin again */
 	uint64_t soonest_ms; /* the same, if a member needs it */
 	uint64_t awaited_ms; /* a membership change waits until then */
-	uint64_t marks[2];   /* the highest tag lately, and some time ago */
-	unsigned heard[2];   /* members that were up then */
+	uint64_t voters_only_ms; /* the same, if it needs no learner */
+	uint64_t marks[2];	 /* the highest tag lately, and some time ago */
+	unsigned heard[2];	 /* members that were up then */
 	uint64_t marked_ms;
 	uint64_t last_pass;
 	uint64_t passes; /* that were ended */
