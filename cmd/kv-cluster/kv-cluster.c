@@ -118,8 +118,11 @@ static void add_options(struct options *o, struct cluster_job *job)
 		 "cluster nodes: HOST:PORT[,HOST:PORT...] ($KV_ADDR, if there "
 		 "is no local cluster)",
 		 .text = &job->address, .selects = true},
-		{"timeout", 't', "SECONDS", "give up after this time (30)",
-		 .small = &job->timeout_ms, .unit = OPTION_SECONDS, .min = 1},
+		{"timeout", 't', "SECONDS",
+		 "give up after this time (30, or longer while a copy "
+		 "advances)",
+		 .given = &job->has_timeout, .small = &job->timeout_ms,
+		 .unit = OPTION_SECONDS, .min = 1},
 		{"mode", 'm', "MODE",
 		 "start, run, init: raft, masterless or solo (raft)",
 		 .given = &job->has_mode, .take = take_mode,

@@ -107,6 +107,8 @@ static int order_add(const struct cluster_job *job, const struct member *node)
 		address += prefix;
 	order.address = slice_str(address);
 	r = cluster_give_order(job, &order, node);
+	if (!job->has_timeout) /* the copy may have taken long */
+		deadline = clock_monotonic_ms() + job->timeout_ms;
 	while ((r == KV_EUNKNOWN || r == KV_EUNREACHABLE) &&
 	       clock_monotonic_ms() < deadline &&
 	       cluster_look_for_majority(job, r) == 0) {
@@ -203,40 +205,57 @@ int cluster_remove(struct cluster_job *job, struct out *out)
 	return r;
 }
 
-/* The leader has gone or changed, which `r` says, while it had the node
- * repaired. If the node was emptied by then, it is a learner, and the next
- * leader goes on filling it; else the order is given again. */
-static int go_on_repairing(struct cluster_job *job, uint64_t deadline, int r)
+/* The leader has gone or changed while it had the node repaired. If the node
+ * was emptied by then, it is a learner, and the next leader goes on filling it;
+ * else the order is given again. */
+static int go_on_repairing(struct cluster_job *job, struct copy_wait *w)
 {
 	struct cluster_status status;
 	const struct node_status *node;
 	struct member member;
+	int r;
 
-	while (clock_monotonic_ms() < deadline) {
+	for (;; poll(NULL, 0, CLUSTER_AGAIN_MS)) {
 		cluster_gather(job, &job->members, &status);
 		node = status_find(&status, job->operand);
+		r = copy_wait_step(w, &status);
+		if (r != 0)
+			return r;
 		if (status.quorum && node != NULL && node->state == NODE_UP &&
 		    ask_others(job, job->operand, &member) == 0 && member.voter)
 			return strstr(node->condition, "to be repaired") != NULL
 				       ? order_node(job, CLUSTER_REPAIR)
 				       : 0;
-		poll(NULL, 0, CLUSTER_AGAIN_MS);
 	}
-	return err_set(
-		r,
-		"the leader changed before '%s' was repaired: check "
-		"'kv-cluster status', and repeat the command if necessary",
-		job->operand);
+}
+
+/* The node's ID, if it is a voter; else "". */
+static const char *ask_id(const struct cluster_job *job,
+			  struct cluster_status *status)
+{
+	const struct node_status *node;
+	const struct member *m;
+
+	cluster_gather(job, &job->members, status);
+	node = status_find(status, job->operand);
+	m = members_find_name(&status->members, job->operand);
+	return node != NULL && m != NULL && m->voter ? node->id : "";
 }
 
 int cluster_repair(struct cluster_job *job, struct out *out)
 {
-	uint64_t deadline = clock_monotonic_ms() + job->timeout_ms;
+	struct copy_wait w = {.job = job, .name = job->operand};
+	struct cluster_status before, after;
+	const char *id = ask_id(job, &before);
 	int r = order_node(job, CLUSTER_REPAIR);
 
-	while ((r == KV_EUNKNOWN || r == KV_EUNREACHABLE) &&
-	       clock_monotonic_ms() < deadline)
-		r = go_on_repairing(job, deadline, r);
+	if (r == 0 && id[0] != '\0' && strcmp(id, ask_id(job, &after)) == 0)
+		fprintf(stderr,
+			"kv-cluster: an interrupted repair of '%s' had "
+			"finished; another would erase it again\n",
+			job->operand);
+	while (r == KV_EUNKNOWN || r == KV_EUNREACHABLE)
+		r = copy_wait_end(&w, go_on_repairing(job, &w));
 	/* Interrupted after the first half: what is left is to add it. */
 	if (r == KV_ECONDITION &&
 	    is_there_already(job, job->operand, "", r) == 0)

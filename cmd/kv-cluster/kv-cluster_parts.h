@@ -19,7 +19,7 @@ struct cluster_job {
 	uint64_t nodes; /* 0: not given */
 	uint64_t port;	/* 0: any free ports */
 	enum local_mode mode;
-	bool has_port, has_mode;
+	bool has_timeout, has_port, has_mode;
 	struct buf server_options; /* see local_add_option() */
 	bool json, watch, pause, isolate;
 	const char *operand; /* NULL: none */
@@ -86,10 +86,26 @@ int cluster_create(struct cluster_job *job, struct ports *ports,
 int cluster_await_leader(const struct cluster_job *job);
 /* A new cluster tolerates the loss of a node only once all have joined. */
 int cluster_await_all(const struct cluster_job *job);
+
+/* A wait for the node of that name. Without -t, the timeout counts only while
+ * its copy does not advance. */
+struct copy_wait {
+	const struct cluster_job *job;
+	const char *name;
+	/* The rest starts as zeros. */
+	uint64_t deadline_ms;
+	struct node_status last; /* when it advanced */
+	int64_t least;		 /* bytes left then */
+	bool is_shown;
+};
+/* Takes a new status, and shows the progress on a terminal. KV_ETIMEOUT. */
+int copy_wait_step(struct copy_wait *w, const struct cluster_status *status);
+/* Erases the progress line, and returns `code`. */
+int copy_wait_end(struct copy_wait *w, int code);
+
 /* Waits until the node has caught up, with a progress line on a terminal. */
 int cluster_await_node(const struct cluster_job *job, const char *name);
-/* As order_send(). If `filled` is a node to be synchronised, with a progress
- * line on a terminal. */
+/* As order_send(); in a copy_wait if `filled` is a node to be synchronised. */
 int cluster_send_order(const struct cluster_job *job, const char *addresses,
 		       const struct cluster_order *order,
 		       const struct member *filled);

@@ -4,17 +4,14 @@
  */
 #include "kv-cluster_parts.h"
 
-#include "base/cause.h"
 #include "base/clock.h"
-#include "base/thread.h"
+#include "base/err.h"
 #include "client/address.h"
 #include "cluster/order.h"
 #include "cluster/status.h"
 #include "kv.h"
 
-#include <inttypes.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -83,107 +80,127 @@ static bool is_misconfigured(const struct cluster_status *status,
 	return false;
 }
 
-/* False: there was nothing to show. */
-static bool show_lag(const struct cluster_status *status,
-		     const struct node_status *node)
+static int explain_timeout(const struct copy_wait *w,
+			   const struct cluster_status *status)
 {
-	if (status->leader == NULL || node == NULL || !status_has_figures(node))
+	const struct node_status *node = status_find(status, w->name);
+	const char *why = node == NULL || node->state != NODE_UP
+				  ? "it does not respond"
+			  : !status->quorum ? "the cluster has no quorum"
+			  : node->reported  ? "its progress is unknown"
+					    : node->condition;
+
+	return err_set(
+		KV_ETIMEOUT,
+		"node '%s' has not %s %u seconds (%s); the cluster keeps "
+		"trying in the background: see 'kv-cluster status', and "
+		"the node's log",
+		w->name,
+		w->job->has_timeout ? "caught up after" : "advanced for",
+		w->job->timeout_ms / 1000, why);
+}
+
+/* A copy that starts over for ever must time out, so only a new low of the
+ * bytes left counts. They are counted anew at each leader, identity and log
+ * entry. */
+static bool has_advanced(struct copy_wait *w,
+			 const struct cluster_status *status,
+			 const struct node_status *node)
+{
+	uint64_t done, total;
+
+	if (!status_copy(status, node, &done, &total) ||
+	    ((int64_t)(total - done) >= w->least &&
+	     node->term == w->last.term && node->applied == w->last.applied &&
+	     strcmp(node->id, w->last.id) == 0))
 		return false;
-	fprintf(stderr,
-		"\r%s: %" PRIu64 " of %" PRIu64 " entries remaining\033[K",
-		node->name, status_lag(status, node),
-		status->leader->committed);
+	w->least = (int64_t)(total - done);
+	w->last = *node;
 	return true;
 }
 
-static void hide_lag(bool shown)
+int copy_wait_step(struct copy_wait *w, const struct cluster_status *status)
 {
-	if (shown)
+	const struct node_status *node = status_find(status, w->name);
+	uint64_t now = clock_monotonic_ms();
+	struct buf line = {0};
+
+	if ((node != NULL && status->quorum && has_advanced(w, status, node) &&
+	     !w->job->has_timeout) ||
+	    w->deadline_ms == 0)
+		w->deadline_ms = now + w->job->timeout_ms;
+	if (node != NULL && isatty(STDERR_FILENO) &&
+	    status_print_copy(status, node, &line) && !buf_failed(&line)) {
+		fprintf(stderr, "\r%.*s\033[K", (int)line.len, line.data);
+		w->is_shown = true;
+	}
+	buf_release(&line);
+	return now > w->deadline_ms ? explain_timeout(w, status) : 0;
+}
+
+int copy_wait_end(struct copy_wait *w, int code)
+{
+	if (w->is_shown)
 		fputs("\r\033[K", stderr);
+	return code;
 }
 
 int cluster_await_node(const struct cluster_job *job, const char *name)
 {
-	uint64_t deadline = clock_monotonic_ms() + job->timeout_ms;
-	bool terminal = isatty(STDERR_FILENO), shown = false;
+	struct copy_wait w = {.job = job, .name = name};
 	struct cluster_status status;
-	const struct node_status *node;
 	struct lag_goal goal = {0};
-	int r = 0;
 
-	for (;;) {
+	for (;; poll(NULL, 0, AWAIT_MS)) {
+		const struct node_status *node;
+		bool is_there;
+		int r;
+
 		cluster_gather(job, &job->members, &status);
 		node = status_find(&status, name);
 		renew_goal(&goal, &status);
-		if (has_caught_up(&status, node, goal.index)) {
-			if (!is_misconfigured(&status, node))
-				break;
-			if (clock_monotonic_ms() > deadline) {
-				r = err_set(KV_ETIMEOUT,
-					    "node '%s' has caught up, but "
-					    "refuses this client: %s",
-					    name, status.refusal);
-				break;
-			}
-		} else if (clock_monotonic_ms() > deadline) {
-			r = err_set(KV_ETIMEOUT,
-				    "node '%s' has not caught up after %u "
-				    "seconds; it continues in the background: "
-				    "see 'kv-cluster status', and the node's "
-				    "log for a wrong secret or address",
-				    name, job->timeout_ms / 1000);
-			break;
-		}
-		if (terminal && show_lag(&status, node))
-			shown = true;
-		poll(NULL, 0, AWAIT_MS);
+		is_there = has_caught_up(&status, node, goal.index);
+		if (is_there && !is_misconfigured(&status, node))
+			return copy_wait_end(&w, 0);
+		r = copy_wait_step(&w, &status);
+		if (r != 0 && is_there)
+			err_set(r,
+				"node '%s' has caught up, but refuses this "
+				"client: %s",
+				name, status.refusal);
+		if (r != 0)
+			return copy_wait_end(&w, r);
 	}
-	hide_lag(shown);
-	return r;
 }
 
-/* An order on its way: it is answered when all is done. */
 struct sending {
-	const char *addresses;
-	unsigned timeout_ms;
-	const struct cluster_order *order;
-	int result;
-	struct err_saved why;
+	struct copy_wait wait;
+	struct members members;
 };
 
-static void *send_it(void *arg)
+static int check_copy(void *arg)
 {
 	struct sending *s = arg;
+	struct cluster_status status;
 
-	s->result = order_send(s->addresses, s->timeout_ms, s->order);
-	err_save(&s->why);
-	return NULL;
+	cluster_gather(s->wait.job, &s->members, &status);
+	return copy_wait_step(&s->wait, &status);
 }
 
 int cluster_send_order(const struct cluster_job *job, const char *addresses,
 		       const struct cluster_order *order,
 		       const struct member *filled)
 {
-	struct sending s = {addresses, job->timeout_ms, order, 0, {0}};
-	struct members members = job->members;
-	struct cluster_status status;
-	bool shown = false;
-	pthread_t thread;
+	struct sending s = {{.job = job}, job->members};
 
-	if (filled == NULL || !isatty(STDERR_FILENO) ||
-	    thread_start(&thread, send_it, &s) != 0)
+	if (filled == NULL)
 		return order_send(addresses, job->timeout_ms, order);
-	if (members_find_name(&members, filled->name) == NULL &&
-	    members.n < MEMBERS_MAX)
-		members.list[members.n++] = *filled;
-	while (pthread_tryjoin_np(thread, NULL) != 0) {
-		cluster_gather(job, &members, &status);
-		if (show_lag(&status, status_find(&status, filled->name)))
-			shown = true;
-		poll(NULL, 0, AWAIT_MS);
-	}
-	hide_lag(shown);
-	return s.result == 0 ? 0 : err_restore(s.result, &s.why);
+	s.wait.name = filled->name;
+	if (members_find_name(&s.members, filled->name) == NULL &&
+	    s.members.n < MEMBERS_MAX)
+		s.members.list[s.members.n++] = *filled;
+	return copy_wait_end(&s.wait, order_await(addresses, job->timeout_ms,
+						  order, check_copy, &s));
 }
 
 static bool is_complete(const struct cluster_job *job, struct lag_goal *goal)

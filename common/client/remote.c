@@ -231,6 +231,8 @@ static int await(struct remote *r, short events, uint64_t *deadline_ms,
 			return errno;
 		if (t->watch != NULL)
 			t->watch(t->watch_arg, sent, r->out.len);
+		if (r->socket.fd < 0)
+			return ECANCELED;
 		if (queued != 0)
 			queued = socket_undelivered(&r->socket);
 		now = clock_monotonic_ms();

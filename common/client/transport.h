@@ -38,7 +38,7 @@ struct transport_ops {
 struct transport {
 	const struct transport_ops *ops;
 	/* Told several times a second, while a request takes its time, how much
-	 * of it was sent. NULL: nobody wants to know. */
+	 * of it was sent. It may call remote_hang_up(). Or NULL. */
 	void (*watch)(void *arg, size_t sent, size_t size);
 	void *watch_arg;
 	/* Called for each interim reply. NULL: they only restart the timeout.

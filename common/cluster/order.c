@@ -3,24 +3,51 @@
  */
 #include "cluster/order.h"
 
-#include "base/err.h"
+#include "base/cause.h"
 #include "client/client.h"
+#include "client/transport.h"
 
 #include <stdlib.h>
 
-int order_send(const char *addresses, unsigned timeout_ms,
-	       const struct cluster_order *order)
+struct waiting {
+	order_check_fn *check;
+	void *arg;
+	kv *db;
+	int code;
+	struct err_saved why;
+};
+
+static void on_wait(void *arg, size_t sent, size_t size)
+{
+	struct waiting *w = arg;
+
+	(void)sent;
+	(void)size;
+	if (w->code != 0 || (w->code = w->check(w->arg)) == 0)
+		return;
+	err_save(&w->why);
+	remote_hang_up(client_transport(w->db));
+}
+
+int order_await(const char *addresses, unsigned timeout_ms,
+		const struct cluster_order *order, order_check_fn *check,
+		void *arg)
 {
 	struct kv_options o = {.address = addresses, .timeout_ms = timeout_ms};
 	struct request req = {.op = OP_CLUSTER, .order = *order};
+	struct waiting w = {.check = check, .arg = arg};
 	struct reply reply;
-	kv *db = NULL;
-	int r = kv_open(&db, &o);
+	int r = kv_open(&w.db, &o);
 
+	if (r == 0 && check != NULL) {
+		client_set_timeout(w.db, INT32_MAX);
+		client_transport(w.db)->watch = on_wait;
+		client_transport(w.db)->watch_arg = &w;
+	}
 	if (r == 0)
-		r = client_ask(db, &req, &reply);
-	kv_close(db);
-	return r;
+		r = client_ask(w.db, &req, &reply);
+	kv_close(w.db);
+	return w.code != 0 ? err_restore(w.code, &w.why) : r;
 }
 
 /* Tells one node which others it has no link to. */

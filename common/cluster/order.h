@@ -9,9 +9,19 @@
 #include "txn/request.h"
 
 /* Gives the order to whichever of the addresses answers ("a:1,b:2") and waits
- * for the outcome. KV_E... with err_text(). */
-int order_send(const char *addresses, unsigned timeout_ms,
-	       const struct cluster_order *order);
+ * for the outcome. KV_E... with err_text(). Unless `check` is NULL, the timeout
+ * is only for connecting: it is called several times a second, and its error
+ * ends the wait. */
+typedef int order_check_fn(void *arg);
+int order_await(const char *addresses, unsigned timeout_ms,
+		const struct cluster_order *order, order_check_fn *check,
+		void *arg);
+
+static inline int order_send(const char *addresses, unsigned timeout_ms,
+			     const struct cluster_order *order)
+{
+	return order_await(addresses, timeout_ms, order, NULL, NULL);
+}
 
 /*
  * Cuts the members into groups ("n1/n2,n3"): links within a group stay, all

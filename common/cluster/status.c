@@ -61,6 +61,7 @@ static void take_texts(struct node_status *node, const struct info_line *line)
 		 STATUS_REACHES_MAX},
 		{"program_version", offsetof(struct node_status, release),
 		 STATUS_RELEASE_MAX},
+		{"node_id", offsetof(struct node_status, id), STATUS_ID_MAX},
 	};
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(*texts); i++)
@@ -83,6 +84,9 @@ static void take_line(struct node_status *node, const struct info_line *line)
 		{"uptime_seconds",
 		 offsetof(struct node_status, uptime_seconds)},
 		{"disk_bytes", offsetof(struct node_status, disk_bytes)},
+		{"live_bytes", offsetof(struct node_status, live_bytes)},
+		{"incoming_bytes",
+		 offsetof(struct node_status, incoming_bytes)},
 		{"keys", offsetof(struct node_status, keys)},
 		{"keys_to_repair", offsetof(struct node_status, to_repair)},
 		{"deleted_keys", offsetof(struct node_status, deleted)},
@@ -617,6 +621,21 @@ uint64_t status_lag(const struct cluster_status *status,
 	if (status->masterless)
 		return node->to_repair;
 	return end > node->applied ? end - node->applied : 0;
+}
+
+bool status_copy(const struct cluster_status *status,
+		 const struct node_status *node, uint64_t *done,
+		 uint64_t *total)
+{
+	const struct member *m =
+		members_find_name(&status->members, node->name);
+
+	*done = node->live_bytes + node->incoming_bytes;
+	*total = 0;
+	for (unsigned i = 0; i < status->n; i++)
+		if (&status->nodes[i] != node)
+			*total = MAX(*total, status->nodes[i].live_bytes);
+	return status_has_figures(node) && m != NULL && !m->voter;
 }
 
 static bool says(const struct node_status *node, const char *what)

@@ -30,6 +30,7 @@ enum node_state {
 #define STATUS_CONDITION_MAX 64
 #define STATUS_REACHES_MAX 128
 #define STATUS_RELEASE_MAX 16
+#define STATUS_ID_MAX 17
 
 struct node_status {
 	char name[MEMBER_NAME_MAX + 1];
@@ -48,6 +49,8 @@ struct node_status {
 	char condition[STATUS_CONDITION_MAX]; /* "ok", or what keeps it from
 						 taking part fully */
 	char release[STATUS_RELEASE_MAX];     /* "0.2.0" */
+	char id[STATUS_ID_MAX];		      /* changes when it is erased */
+	uint64_t live_bytes, incoming_bytes;
 	uint64_t pid, term, last, applied, committed;
 	uint64_t uptime_seconds, disk_bytes, keys;
 	/* A majority is there and answers it; where one leads: and it does. */
@@ -135,6 +138,15 @@ const struct node_status *status_find(const struct cluster_status *status,
  * masterless one, keys to repair. */
 uint64_t status_lag(const struct cluster_status *status,
 		    const struct node_status *node);
+
+/* About how many bytes the node has, and the most that another one has. False:
+ * it is not being synchronised. */
+bool status_copy(const struct cluster_status *status,
+		 const struct node_status *node, uint64_t *done,
+		 uint64_t *total);
+/* "n2: 1.5M of 16M copied". False, and nothing is written: the same. */
+bool status_print_copy(const struct cluster_status *status,
+		       const struct node_status *node, struct buf *out);
 
 /* Why nobody can lead, nor be repaired, although a majority is up, and what
  * people can do; NULL: that is not so. */

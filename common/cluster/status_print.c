@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define COLUMNS_MAX 10
 #define CELL_MAX STATUS_REACHES_MAX
@@ -245,6 +246,20 @@ void status_others(const struct cluster_status *status, struct buf *out)
 	}
 }
 
+bool status_print_copy(const struct cluster_status *status,
+		       const struct node_status *node, struct buf *out)
+{
+	char part[HUMAN_MAX], whole[HUMAN_MAX];
+	uint64_t done, total;
+
+	if (!status_copy(status, node, &done, &total))
+		return false;
+	buf_printf(out, "%s: %s of %s copied", node->name,
+		   human_bytes(part, done),
+		   human_bytes(whole, MAX(done, total)));
+	return true;
+}
+
 static void write_unasked(const struct cluster_status *status, struct buf *out)
 {
 	char why[ERR_TEXT_MAX];
@@ -285,10 +300,13 @@ static void write_summary(const struct cluster_status *status, struct buf *out)
 					  : "no quorum",
 		   status->up - status->strangers,
 		   status->n - status->strangers);
-	for (unsigned i = 0; i < status->n; i++)
+	for (unsigned i = 0; i < status->n; i++) {
 		if (is_troubled(&status->nodes[i]))
 			buf_printf(out, "%s: %s\n", status->nodes[i].name,
 				   status->nodes[i].condition);
+		if (status_print_copy(status, &status->nodes[i], out))
+			buf_append_char(out, '\n');
+	}
 	status_others(status, out);
 	write_unasked(status, out);
 	if (status->split[0] != NULL)
@@ -356,6 +374,7 @@ static void json_node(const struct cluster_status *status,
 {
 	bool up = status_has_figures(node);
 	char text[TLS_EXPIRY_TEXT_MAX];
+	uint64_t done, total;
 
 	buf_printf(out, "{\"node\":\"%s\"", node->name);
 	json_text(out, "address", node->address);
@@ -375,6 +394,10 @@ static void json_node(const struct cluster_status *status,
 		json_number(out, "deleted_keys", up, node->deleted);
 	} else if (is_raft(status)) {
 		json_clock(node, out);
+	}
+	if (status_copy(status, node, &done, &total)) {
+		json_number(out, "copied_bytes", true, done);
+		json_number(out, "total_bytes", true, MAX(done, total));
 	}
 	if (tls_check_expiry(node->expiry, text) != TLS_VALID)
 		json_text(out, "certificate", text);

@@ -127,11 +127,11 @@ finish_repair() {
 	done
 	script -qec "kv-cluster add n4=127.0.0.1:$((port + 3))" /dev/null >shown 3>&- &
 	adder=$!
-	eventually grep -q remaining shown
+	eventually grep -q copied shown
 	kv-cluster heal
 	reap "$adder"
 	run -0 cat shown
-	assert_output --regexp 'n4: [0-9]+ of [0-9]+ entries remaining'
+	assert_output --regexp 'n4: [0-9.]+[BKM] of [0-9.]+[BKM] copied'
 	assert_output --partial 'n4 added'
 	run -0 kv-cluster remove n4
 	run -0 kv-cluster add "n5=127.0.0.1:$((port + 4))"

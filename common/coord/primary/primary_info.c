@@ -37,6 +37,17 @@ const char *primary_loss_text(enum primary_loss loss)
 	return texts[loss];
 }
 
+/* An erased node has a later ID, and no member list that has it yet. */
+static bool is_learner(const struct primary *p)
+{
+	const struct member *self =
+		members_find(primary_members(p), p->state.id);
+
+	return self != NULL ? !self->voter
+			    : member_incarnation(p->state.id) != 0 &&
+				      !p->members.removed;
+}
+
 const char *primary_state_text(const struct primary *p)
 {
 	const char *why;
@@ -61,7 +72,7 @@ const char *primary_state_text(const struct primary *p)
 		return primary_loss_text(p->state.loss);
 	if (p->disk.state == DISK_SUSPENDED)
 		return "disk stalled";
-	if (p->members.nknown == 0)
+	if (p->members.nknown == 0 && !is_learner(p))
 		return "waiting to be added";
 	if (p->fetch.phase != FETCH_NONE)
 		return "fetching a snapshot";
@@ -72,7 +83,7 @@ const char *primary_state_text(const struct primary *p)
 		return "damaged: lacks values that no node it reaches has";
 	if (primary_is_crippled(p))
 		return "damaged: to be filled anew";
-	if (!primary_may_stand(p))
+	if (!primary_may_stand(p) && !is_learner(p))
 		return "waiting for the other members";
 	if (p->core.conflict_term != 0 && p->core.conflict_term == p->core.term)
 		return p->core.leads ? "lacks what is committed: see its log"
@@ -86,12 +97,9 @@ const char *primary_state_text(const struct primary *p)
 
 static const char *role_text(const struct primary *p)
 {
-	const struct member *self =
-		members_find(primary_members(p), p->state.id);
-
 	if (p->core.leads)
 		return "leader";
-	if (self != NULL && !self->voter)
+	if (is_learner(p))
 		return "learner";
 	return p->core.role == RAFT_CANDIDATE ? "candidate" : "follower";
 }
@@ -299,6 +307,8 @@ static void add_log(struct primary *p, struct info_lines *l)
 	info_add_number(l, "lag", primary_lag(p));
 	if (primary_lag_ms(p) != UINT64_MAX)
 		info_add_number(l, "lag_ms", primary_lag_ms(p));
+	info_add_number(l, "incoming_bytes",
+			p->fetch.bytes + p->pieces.stage.bytes.len);
 	if (p->clock.known)
 		info_add_signed(l, "clock_ahead_ms", p->clock.ahead_ms);
 }

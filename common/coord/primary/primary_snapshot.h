@@ -23,6 +23,7 @@ struct snapshot_in {
 	uint64_t source;   /* whom it asks */
 	uint64_t snapshot; /* the source's name for it; 0: not known yet */
 	uint64_t index, term;
+	uint64_t bytes;	  /* that have arrived */
 	uint32_t piece;	  /* the next one to store, */
 	uint32_t unasked; /* and to ask for */
 	struct snapshot_piece window[SNAPSHOT_WINDOW];

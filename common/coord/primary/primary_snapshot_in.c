@@ -203,6 +203,7 @@ void primary_fetch_chunk(struct primary *p, const struct frame *chunk)
 			    (unsigned long long)f->index);
 	}
 	buf_append_slice(&piece->items, chunk->body);
+	f->bytes += chunk->body.len;
 	piece->has_arrived = true;
 	piece->is_last = chunk->chunk.flags & CHUNK_DONE;
 	store_piece(p);
