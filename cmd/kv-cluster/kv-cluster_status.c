@@ -149,6 +149,8 @@ int cluster_show(struct cluster_job *job, struct out *out)
 	if (status.split[0] != NULL)
 		return identity_error(status.split[0]->address,
 				      status.split[1]->address);
+	if (status.newer != NULL)
+		return status_newer_error(status.newer->address);
 	if (!status.quorum && status.unknown != 0)
 		return err_set(KV_EUNAVAILABLE,
 			       "the nodes that answered have no quorum, and %u "

@@ -231,34 +231,6 @@ static void warn_if_stale(struct store *store, const char *dir,
 	}
 }
 
-static bool note_newest(void *arg, const struct register_item *item)
-{
-	uint64_t *newest = arg;
-
-	if (item->tag > *newest)
-		*newest = item->tag;
-	return true;
-}
-
-/* The lines of a cluster's nodes sort by recency. A longer log of an older term
- * is a deposed leader's, and a count of keys ignores updates and deletions. */
-static int describe_last_write(struct store *store, bool masterless,
-			       struct buf *line)
-{
-	uint64_t n = 0;
-	int r = masterless ? store_register_walk(store, &(struct range){0},
-						 slice_str(""), note_newest, &n)
-			   : store_log_term(store, store_appended(store), &n);
-
-	if (r == 0 && masterless)
-		buf_printf(line, "version %" PRIu64 " keys %" PRIu64 "\n", n,
-			   store_register_live(store));
-	else if (r == 0)
-		buf_printf(line, "term %" PRIu64 " entry %" PRIu64 "\n", n,
-			   store_appended(store));
-	return r;
-}
-
 int offline_last_write(const char *dir)
 {
 	struct store_options options = {.role = STORE_INSPECTOR,
@@ -281,11 +253,15 @@ int offline_last_write(const char *dir)
 	if (r != 0)
 		return program_fail(r);
 	out_init(&out, STDOUT_FILENO, "standard output");
-	r = describe_last_write(store, options.registers, &out.buf);
+	primary_describe_write(store, options.registers, store_appended(store),
+			       &out.buf);
+	if (options.registers)
+		buf_printf(&out.buf, " keys %" PRIu64,
+			   store_register_live(store));
+	buf_append_char(&out.buf, '\n');
 	(void)store_close(store); /* it has written nothing */
-	if (r == 0)
-		warn_if_unsynced(dir, fs_posix());
-	return program_end(&out, r);
+	warn_if_unsynced(dir, fs_posix());
+	return program_end(&out, 0);
 }
 
 #define CONTENT_MAX 64

@@ -29,6 +29,10 @@ void identity_read(struct cluster_identity *out, const struct reply *reply)
 		else if (strcmp(name, "leader") == 0 ||
 			 strcmp(name, "lock_leader") == 0)
 			memcpy(out->leader, text, sizeof(text));
+		else if (strcmp(name, "last_write") == 0)
+			memcpy(out->last_write, text, sizeof(text));
+		else if (strcmp(name, "survivor_last_write") == 0)
+			memcpy(out->survivor, text, sizeof(text));
 		else if (strcmp(name, "members") == 0)
 			serves &= members_parse_text(&out->members, value) == 0;
 		else if (strcmp(name, "state") == 0)
@@ -53,6 +57,14 @@ bool identities_conflict(const struct cluster_identity *a,
 {
 	return a->id != 0 && b->id != 0 &&
 	       (a->id != b->id || leads_outside(a, b) || leads_outside(b, a));
+}
+
+bool identity_has_newer_writes(const struct cluster_identity *a,
+			       const struct cluster_identity *b)
+{
+	return strverscmp(a->survivor, b->survivor) < 0 &&
+	       strverscmp(a->last_write, b->survivor) > 0 &&
+	       members_find_name(&b->members, a->node) == NULL;
 }
 
 int identity_error(const char *a, const char *b)

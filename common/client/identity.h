@@ -14,6 +14,8 @@ struct cluster_identity {
 	char node[MEMBER_NAME_MAX + 1];
 	char leader[MEMBER_NAME_MAX + 1]; /* "": none */
 	struct members members;
+	/* Of a node that was removed; of a survivor when it began. Or "". */
+	char last_write[MEMBER_NAME_MAX + 1], survivor[MEMBER_NAME_MAX + 1];
 };
 
 /* From a reply to info, or to a ping with request.wants_identity. */
@@ -22,6 +24,12 @@ void identity_read(struct cluster_identity *out, const struct reply *reply);
 /* Whether the two nodes serve different clusters. */
 bool identities_conflict(const struct cluster_identity *a,
 			 const struct cluster_identity *b);
+
+/* Whether `a` was left out by a survivor in b's cluster, which lacks its
+ * writes.
+ */
+bool identity_has_newer_writes(const struct cluster_identity *a,
+			       const struct cluster_identity *b);
 
 /* KV_EUNAVAILABLE, with a message that names the two addresses. */
 int identity_error(const char *a, const char *b);

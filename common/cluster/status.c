@@ -427,6 +427,9 @@ static void summarise(struct cluster_status *status,
 				status->split[0] = &status->nodes[k];
 				status->split[1] = node;
 			}
+		for (unsigned k = 0; k < status->n; k++)
+			if (identity_has_newer_writes(&known[i], &known[k]))
+				status->newer = node;
 		status->masterless = status->masterless || node->masterless;
 		if (status->solo) {
 			strlcpy(node->role, "solo", sizeof(node->role));
@@ -568,6 +571,15 @@ static bool were_all_asked(const struct cluster_status *status,
 	return asked == list->count;
 }
 
+int status_newer_error(const char *address)
+{
+	return err_set(KV_EUNAVAILABLE,
+		       "the node at '%s' has newer writes than the survivor "
+		       "that left it out: keep its directory, and see \"A "
+		       "majority is lost\" in kv-troubleshooting(7)",
+		       address);
+}
+
 int status_check_addresses(const struct cluster_status *status,
 			   const char *addresses, unsigned timeout_ms)
 {
@@ -589,6 +601,10 @@ int status_check_addresses(const struct cluster_status *status,
 			continue;
 		if (identities_conflict(&first, &other))
 			r = identity_error(first_at, list.items[i].text);
+		else if (identity_has_newer_writes(&other, &first))
+			r = status_newer_error(list.items[i].text);
+		else if (identity_has_newer_writes(&first, &other))
+			r = status_newer_error(first_at);
 		if (first.id == 0 || strcmp(other.leader, other.node) == 0) {
 			first = other;
 			first_at = list.items[i].text;

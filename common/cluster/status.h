@@ -85,6 +85,7 @@ struct cluster_status {
 	char refusal[ERR_TEXT_MAX];	   /* why a node could not be asked */
 	/* Two nodes that serve different clusters; or NULL. */
 	const struct node_status *split[2];
+	const struct node_status *newer; /* than a survivor; or NULL */
 };
 
 /* Asks them all, each at most timeout_ms. `local`: they are the processes of
@@ -125,8 +126,12 @@ bool status_is_node_dir(const char *dir);
 int status_members(const char *addresses, unsigned timeout_ms,
 		   struct members *members);
 
-/* KV_EUNAVAILABLE if the servers at these addresses serve two clusters, or if
- * only some of them are cluster nodes. */
+/* KV_EUNAVAILABLE: the node at that address has writes that a survivor lacks.
+ */
+int status_newer_error(const char *address);
+
+/* The same, or the servers at these addresses serve two clusters, or only some
+ * of them are cluster nodes. */
 int status_check_addresses(const struct cluster_status *status,
 			   const char *addresses, unsigned timeout_ms);
 

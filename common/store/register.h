@@ -67,6 +67,8 @@ bool store_register_heal(struct store *s, const struct change *c);
 /* How many writes were ever made: the same number after a restart, but for
  * those that were lost. */
 uint64_t store_register_version(const struct store *s);
+/* The highest tag that a client's key has been given. */
+uint64_t store_register_highest(const struct store *s);
 
 /* The clients' keys (or the store's own, if the prefix is one of theirs) of a
  * range behind `after` (empty: from its beginning on) in its order, deleted

@@ -170,6 +170,7 @@ struct store {
 	char *dir;
 	struct store_options options;
 	struct duties duties; /* of options.role */
+	uint64_t highest_tag; /* of the clients' registers */
 	bool owns_lock;	  /* fs is from store_lock(), and not the caller's */
 	bool either_kind; /* opened to be looked at, whichever kind it is */
 
@@ -188,6 +189,13 @@ struct store {
 	uint64_t rollbacks;  /* changes when uncommitted writes may be lost */
 	struct arena memory; /* of the last request and its reply */
 };
+
+static inline void store_note_tag(struct store *s, struct slice key,
+				  uint64_t tag)
+{
+	if (tag > s->highest_tag && !key_is_system(key))
+		s->highest_tag = tag;
+}
 
 /* Whether the key directory holds only the keys that were asked for. */
 static inline bool store_is_partial(const struct store *s)

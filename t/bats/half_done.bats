@@ -49,6 +49,7 @@ survive() {
 	kv-serve --survivor -d n1
 	up n1
 	old_majority_is_stopped
+	eventually kv-cluster status
 	for node in n1 n2 n3; do kill_node $node; done
 	up n2 n3
 	old_majority_is_stopped
@@ -69,4 +70,45 @@ survive() {
 @test "so it is in masterless mode" {
 	mode=masterless
 	survive
+}
+
+survive_by_mistake() {
+	local order
+
+	found_as first
+	kill_node n1
+	eventually kv-set owner newer
+	kv-serve --survivor -d n1
+	up n1
+	old_majority_is_stopped
+	for order in 'n1 n2 n3' 'n3 n2 n1'; do
+		run -69 kv-cluster status -a "$(for node in $order; do
+			echo "127.0.0.1:${ports[$node]}"
+		done | paste -sd ,)"
+		assert_output --regexp "(${ports[n2]}|${ports[n3]})' has newer writes"
+	done
+	await_log n1 'keep its directory'
+	await_log n2 'keep its directory'
+	run -1 grep 'kv-cluster add' n?.log
+	for node in n2 n3; do kill_node $node; done
+	up n2
+	run -69 kv-cluster status
+	assert_output --partial 'has newer writes'
+	kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
+	kv-cluster status -a "127.0.0.1:${ports[n2]},127.0.0.1:${ports[n1]}"
+	# A node that is removed later has all that the survivor had.
+	kv-set -a "127.0.0.1:${ports[n1]}" later 1
+	kv-cluster remove -a "127.0.0.1:${ports[n1]}" n2
+	await_info n2 state removed
+	kv-cluster status -a "127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]}"
+}
+
+@test "the status fails if a survivor lacks the writes of nodes that it left out" {
+	mode=raft
+	survive_by_mistake
+}
+
+@test "and in masterless mode" {
+	mode=masterless
+	survive_by_mistake
 }

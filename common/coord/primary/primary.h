@@ -94,8 +94,7 @@ struct primary_options {
 	bool (*is_crippled)(void *arg);
 	/* The id of that store, and how much it has on disk for good. */
 	uint64_t (*holdings)(void *arg, uint64_t *store_id);
-	/* Whether it holds any key or tombstone. */
-	bool (*has_keys)(void *arg);
+	const struct store *(*data)(void *arg); /* that store */
 	/* Begins or goes on to empty it. True: that is done, and on disk. */
 	bool (*empty)(void *arg);
 	/* The state to report to the members (coord/health.h). */
@@ -143,6 +142,11 @@ int primary_survived(const char *dir, struct fs *fs);
 /* Whether the node was stopped before it had been added or repaired completely.
  * False also if that cannot be read. */
 bool primary_was_unsynced(const char *dir, struct fs *fs);
+
+/* "term 2 entry 57" or "version 4098", of the store with a node's keys. These
+ * sort by recency, with strverscmp(). */
+void primary_describe_write(const struct store *s, bool masterless,
+			    uint64_t entry, struct buf *out);
 
 /* ---- questions ---- */
 
@@ -192,7 +196,7 @@ bool primary_is_removed(const struct primary *p);
 
 /* What info has as its state: "ok", or what keeps it from taking part fully. */
 const char *primary_state_text(const struct primary *p);
-/* Adds member_states, cluster_size and failures_tolerated. */
+/* Adds member_states, cluster_size, failures_tolerated and the last writes. */
 struct info_lines;
 void primary_add_health(struct primary *p, struct info_lines *l);
 

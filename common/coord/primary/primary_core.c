@@ -163,7 +163,8 @@ static int begin_term(struct primary *p)
 					 ? p->state.founding
 					 : primary_draw_founding(p);
 		primary_to_raft(&first, 0, &same);
-		return primary_propose_members(p, &first, &same);
+		r = p->state.alone ? primary_record_survival(p) : 0;
+		return r != 0 ? r : primary_propose_members(p, &first, &same);
 	}
 	r = store_log_propose(p->store, NULL, 0);
 	primary_note_growth(p);

@@ -213,11 +213,10 @@ static void count_term(void *terms, uint64_t first, uint64_t term)
 /* Whether the log has only the entries with which leaders begin their terms. */
 static bool is_unused(const struct primary *p)
 {
-	const struct primary_options *o = &p->options;
 	uint64_t terms = 0;
 
 	if (p->store == NULL || !primary_is_logged_voter(p) ||
-	    (o->has_keys != NULL && o->has_keys(o->arg)))
+	    primary_has_keys(p))
 		return false;
 	(void)store_log_spans(p->store, count_term, &terms);
 	return store_appended(p->store) <= terms;

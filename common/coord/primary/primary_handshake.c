@@ -342,6 +342,10 @@ static int check_member(const struct primary *p, const struct peer_hello *hello)
 	bool was_member = member_id_is_of(hello->id, hello->name) &&
 			  primary_has_removed(p, hello->name);
 
+	if (was_member && hello->term != 0 &&
+	    p->state.term > hello->term + SURVIVOR_TERMS / 2)
+		return err_set(KV_ENOTFOUND, "'%s' " SURVIVOR_ADVICE,
+			       hello->name);
 	if (m == NULL && (p->core.leads || hello->cluster_id == 0) &&
 	    p->state.id != 0)
 		return err_set(was_member ? KV_ENOTFOUND : KV_EPERM,

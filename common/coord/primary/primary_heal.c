@@ -512,9 +512,8 @@ void primary_heal_resume(struct primary *p)
 
 bool primary_is_empty(const struct primary *p)
 {
-	const struct primary_options *o = &p->options;
 
-	if (p->store == NULL || (o->has_keys != NULL && o->has_keys(o->arg)))
+	if (p->store == NULL || primary_has_keys(p))
 		return false;
 	/* The first entry of a log is the member list. */
 	if (primary_state_is_superseded(&p->state))

@@ -262,6 +262,23 @@ bool primary_needs_repair(struct primary *p, const struct member *m)
 	       (r != NULL && r->id == m->id && health_is_loss(r->state));
 }
 
+/* For kv-cluster to find out whether a survivor lacks writes of this node. */
+static void add_last_writes(struct primary *p, struct info_lines *l)
+{
+	size_t before = l->text.len;
+	struct slice value;
+
+	if (p->store == NULL)
+		return;
+	if (p->members.removed) {
+		primary_last_write(p, &l->text);
+		info_add_since(l, "last_write", before);
+	}
+	if (store_system_get(p->store, slice_str(SURVIVOR_KEY), &value) == 0)
+		info_add_text(l, "survivor_last_write", "%.*s", (int)value.len,
+			      value.data);
+}
+
 void primary_add_health(struct primary *p, struct info_lines *l)
 {
 	const struct members *list = known_members(p);
@@ -282,6 +299,7 @@ void primary_add_health(struct primary *p, struct info_lines *l)
 	info_add_number(l, "cluster_size", list->n);
 	info_add_number(l, "failures_tolerated",
 			healthy > majority ? healthy - majority : 0);
+	add_last_writes(p, l);
 }
 
 /* ---- replies ---- */

@@ -8,7 +8,9 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "store/directory.h"
+#include "store/register.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -256,7 +258,10 @@ void primary_note_removal(struct primary *p, uint64_t term)
 	if (m->expelled || !primary_list_is_logged(p) ||
 	    (!expels && p->core.leader != 0))
 		return;
-	if (!m->removed)
+	if (term > p->state.term + SURVIVOR_TERMS / 2 &&
+	    (expels || !m->removed))
+		primary_say(p, "this node " SURVIVOR_ADVICE);
+	else if (!m->removed)
 		primary_say(
 			p,
 			"this node was removed from the cluster: stop it, or "
@@ -268,6 +273,46 @@ void primary_note_removal(struct primary *p, uint64_t term)
 	save_marker(p, REMOVED_PREFIX, identity_hash(p));
 	primary_fall_silent(p);
 	primary_pump(p);
+}
+
+/* A longer log of an older term is a deposed leader's. */
+void primary_describe_write(const struct store *s, bool masterless,
+			    uint64_t entry, struct buf *out)
+{
+	uint64_t term = 0;
+
+	if (masterless)
+		buf_printf(out, "version %" PRIu64, store_register_highest(s));
+	else if (store_log_term(s, entry, &term) == 0)
+		buf_printf(out, "term %" PRIu64 " entry %" PRIu64, term, entry);
+}
+
+/* The entries with which leaders begin their terms are no writes. */
+void primary_last_write(const struct primary *p, struct buf *out)
+{
+	const struct primary_options *o = &p->options;
+	uint64_t last = store_appended(p->store), term, before;
+
+	while (last > 1 && store_log_term(p->store, last, &term) == 0 &&
+	       store_log_term(p->store, last - 1, &before) == 0 &&
+	       before != term)
+		last--;
+	primary_describe_write(o->masterless ? o->data(o->arg) : p->store,
+			       o->masterless, last, out);
+}
+
+int primary_record_survival(struct primary *p)
+{
+	struct change c = {.key = slice_str(SURVIVOR_KEY)};
+	struct buf text = {0};
+	int r;
+
+	primary_last_write(p, &text);
+	c.value = buf_slice(&text);
+	r = buf_failed(&text) ? err_no_memory("the log")
+			      : store_log_propose(p->store, &c, 1);
+	buf_release(&text);
+	return r;
 }
 
 void primary_say_loss(struct primary *p, const char *why)
@@ -295,13 +340,20 @@ void primary_lose(struct primary *p, enum primary_loss loss, const char *fmt,
 	(void)primary_save(p); /* or it is dead */
 }
 
-void primary_lose_all(struct primary *p)
+bool primary_has_keys(const struct primary *p)
 {
 	const struct primary_options *o = &p->options;
+
+	return o->masterless && (store_register_live(o->data(o->arg)) != 0 ||
+				 store_register_deleted(o->data(o->arg)) != 0);
+}
+
+void primary_lose_all(struct primary *p)
+{
 	/* An empty node may receive entries or a snapshot before it finds out.
 	 * Like damaged data, those are no reason to wait for an operator. */
 	bool received = !p->state.began && store_appended(p->store) != 0 &&
-			(o->has_keys == NULL || !o->has_keys(o->arg));
+			!primary_has_keys(p);
 
 	snapshot_in_end(&p->fetch);
 	primary_lose(p, received ? PRIMARY_DAMAGED : PRIMARY_LOST,

@@ -15,6 +15,15 @@
 
 #define PRIMARY_MEMBERS_KEY KEY_SYSTEM_PREFIX "members"
 
+/* The last write of a survivor, as text, when it became the only member. */
+#define SURVIVOR_KEY KEY_SYSTEM_PREFIX "survivor"
+/* Its term is so much higher than elections make it between a copy and the day
+ * that it is needed: IDs are made of terms, and none may be given out twice. */
+#define SURVIVOR_TERMS 1024u
+#define SURVIVOR_ADVICE                                                      \
+	"was left out by 'kv-serve --survivor', and may have newer writes: " \
+	"keep its directory, and run 'kv-cluster status' with all addresses"
+
 /* The members as of an entry of the log. */
 struct members_at {
 	uint64_t index;
@@ -84,9 +93,14 @@ void primary_lose(struct primary *p, enum primary_loss loss, const char *fmt,
 void primary_say_loss(struct primary *p, const char *why);
 /* primary_lose() for a node that has nothing left. */
 void primary_lose_all(struct primary *p);
+/* Whether the store beside a masterless node's log has a key or tombstone. */
+bool primary_has_keys(const struct primary *p);
 /* Finds out whether the log says that this node lost its data; or a leader. */
 void primary_check_dir_id(struct primary *p);
 void primary_forgot(struct primary *p, const struct frame *f);
+void primary_last_write(const struct primary *p, struct buf *out);
+/* For a survivor that begins to lead: logs SURVIVOR_KEY. */
+int primary_record_survival(struct primary *p);
 void primary_tell_members(struct primary *p);
 /* Members, handshakes or strangers have changed. */
 void primary_update_peers(struct primary *p);

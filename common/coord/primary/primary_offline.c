@@ -13,10 +13,6 @@
 #include "base/err.h"
 #include "store/store.h"
 
-/* Further than elections bring a cluster between a copy and the day that it is
- * needed: ids are made of terms, and none may be given out twice. */
-#define TERMS_AHEAD 1024u
-
 static int load(struct primary_state *state, struct fs *fs, const char *dir)
 {
 	int r = primary_state_load(state, fs, dir);
@@ -81,7 +77,7 @@ int primary_survived(const char *dir, struct fs *fs)
 		return r;
 	/* Not the one whose promises others may remember. */
 	state.dir_id = primary_mix(state.dir_id + state.file.made_ns) | 1;
-	state.term += TERMS_AHEAD;
+	state.term += SURVIVOR_TERMS;
 	state.vote = state.vote_dir_id = 0;
 	state.loss = PRIMARY_SOUND;
 	state.began = true;

@@ -793,12 +793,9 @@ static uint64_t holdings(void *arg, uint64_t *id)
 	return q->disk.on_disk;
 }
 
-static bool has_keys(void *arg)
+static const struct store *data(void *arg)
 {
-	const struct quorum *q = arg;
-
-	return store_register_live(q->store) != 0 ||
-	       store_register_deleted(q->store) != 0;
+	return ((const struct quorum *)arg)->store;
 }
 
 int quorum_new(struct quorum **out, struct store *store,
@@ -826,7 +823,7 @@ int quorum_new(struct quorum **out, struct store *store,
 	q->options.is_crippled = is_crippled;
 	q->options.holdings = holdings;
 	q->options.health = quorum_health_text;
-	q->options.has_keys = has_keys;
+	q->options.data = data;
 	q->options.empty = quorum_empty;
 	q->options.arg = q;
 	if (q->options.fs == NULL)

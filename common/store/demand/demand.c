@@ -60,6 +60,7 @@ int store_learn(struct store *s, struct segment *seg,
 	bool existed;
 	int r;
 
+	store_note_tag(s, e->key, e->tag);
 	if (e->flags & ITEM_TOMBSTONE) {
 		segment_add_tombstone(seg, location_size(l), e->version);
 		return 0;

@@ -161,6 +161,8 @@ int store_register_put(struct store *s, const struct change *changes, size_t n)
 {
 	struct vector_use use = {0};
 
+	for (size_t i = 0; i < n; i++)
+		store_note_tag(s, changes[i].key, changes[i].tag);
 	if (vector_use_add(&use, changes, n) != 0)
 		use.prefix.len = 0; /* not all keys were examined */
 	return use.dims != 0 ? put_with_vectors(s, changes, n, use)
@@ -202,6 +204,11 @@ bool store_register_heal(struct store *s, const struct change *c)
 uint64_t store_register_version(const struct store *s)
 {
 	return s->commit.version;
+}
+
+uint64_t store_register_highest(const struct store *s)
+{
+	return s->highest_tag;
 }
 
 int store_register_walk(struct store *s, const struct range *range,
