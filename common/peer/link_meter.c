@@ -89,14 +89,15 @@ unsigned link_rtt_ms(const struct link_meter *m)
 	return least;
 }
 
-bool link_is_stalled(const struct link_meter *m)
+bool link_is_stalled(const struct link_meter *m, uint64_t since_ms)
 {
-	return m != NULL && is_overdue(m, m->stalled_ms, m->probed_ms);
+	return m != NULL && m->stalled_ms != 0 &&
+	       is_overdue(m, MAX(m->stalled_ms, since_ms), m->probed_ms);
 }
 
 bool link_is_alive(const struct link_meter *m, uint64_t now)
 {
-	return m != NULL && echoes(m, now) && !link_is_stalled(m);
+	return m != NULL && echoes(m, now) && !link_is_stalled(m, 0);
 }
 
 bool link_is_congested(const struct link_meter *m, uint64_t now)

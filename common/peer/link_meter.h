@@ -55,8 +55,8 @@ void link_note_echo(struct link_meter *m, uint64_t now, enum lane lane,
 
 /* Without the time behind data; 0 until it is known. */
 unsigned link_rtt_ms(const struct link_meter *m);
-/* For longer than random loss explains. */
-bool link_is_stalled(const struct link_meter *m);
+/* For longer than random loss explains, not counting the time before that. */
+bool link_is_stalled(const struct link_meter *m, uint64_t since_ms);
 /* It is not stalled, and the peer echoes probes in time. */
 bool link_is_alive(const struct link_meter *m, uint64_t now);
 /* It is alive, but frames queue behind data in either direction. */

@@ -88,8 +88,9 @@ struct primary {
 	struct store *store; /* NULL while another one takes its place */
 	struct primary_state state;
 	uint64_t now;
-	uint64_t led_ms; /* when it last knew a leader */
-	unsigned rtt_ms; /* see primary_links.c */
+	uint64_t led_ms;     /* when it last knew a leader */
+	uint64_t elected_ms; /* when it last did not lead */
+	unsigned rtt_ms;     /* see primary_links.c */
 	uint64_t measured_ms;
 	uint64_t started_ms;
 	uint64_t founding_ms; /* until when: see primary_is_founding() */

@@ -75,6 +75,7 @@ uint64_t primary_patience_ms(const struct primary *p)
 }
 
 /* Heartbeats are small, and may get through where entries and replies do not.
+ * After an outage TCP takes a while to resume, so a new leader starts afresh.
  */
 static bool reaches_majority(const struct primary *p)
 {
@@ -87,7 +88,7 @@ static bool reaches_majority(const struct primary *p)
 		voters += m->voter;
 		reached +=
 			m->voter &&
-			(!link_is_stalled(meter) ||
+			(!link_is_stalled(meter, p->elected_ms) ||
 			 p->now < meter->stalled_ms + primary_election_ms(p));
 	}
 	return reached > voters / 2;
@@ -120,6 +121,8 @@ void primary_mind_links(struct primary *p)
 		p->steps.moved_ms = p->now;
 	if (p->core.leader != 0)
 		p->led_ms = p->now;
+	if (!p->core.leads)
+		p->elected_ms = p->now;
 	if (p->core.leads && !reaches_majority(p)) {
 		primary_say(
 			p, "stepping down as leader: its data does not reach a "

@@ -105,7 +105,7 @@ void lanes_echo(struct lanes *l, const struct frame *probe, bool busy,
 	char room[FRAME_HEAD_MAX];
 
 	/* A link that works in one direction only is not merely congested. */
-	if (!peer_link_is_up(l->data) || link_is_stalled(&l->meter))
+	if (!peer_link_is_up(l->data) || link_is_stalled(&l->meter, 0))
 		return;
 	echo.probe.busy = busy;
 	peer_frame_write(reply, frame_head(&echo, room), echo.body);
