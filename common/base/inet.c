@@ -114,6 +114,9 @@ enum inet_flow inet_flow(int fd)
 
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &u, &len) != 0)
 		return INET_IDLE;
+	/* Data beyond a window that has shrunk is repeated, and not counted. */
+	if (len == sizeof(u) && u.words[SEND_WINDOW_WORD] == 0)
+		return INET_IDLE;
 	if (u.info.tcpi_unacked != 0)
 		return u.info.tcpi_retransmits == 0 ? INET_MOVING
 						    : INET_STALLED;

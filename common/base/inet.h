@@ -44,7 +44,7 @@ bool inet_is_wildcard(const union inet_address *a);
 bool inet_is_local(const union inet_address *a);
 
 enum inet_flow {
-	INET_IDLE,    /* no data is in flight, or it is no TCP socket */
+	INET_IDLE,    /* nothing in flight, a closed window, or no TCP */
 	INET_MOVING,  /* data is in flight, and no acknowledgement is overdue */
 	INET_STALLED, /* none has come since a retransmission timeout */
 };
