@@ -20,8 +20,9 @@
  * Time-outs count silence, not length. While a request or a reply is moving,
  * the deadline moves along; and the more a server has been given, the longer it
  * may take to carry it out. Interim replies restart the timeout; see
- * follows_progress(). A retry is no progress: of all attempts, only the one
- * that advanced longest extends the deadline.
+ * follows_progress(). Attempts that were interrupted extend the deadline by the
+ * time that they advanced, up to INTERRUPTIONS for each node. Of the others,
+ * which would be refused again, only the longest does.
  *
  * A page of a scan is a read too. But if it continues a snapshot, which lives
  * in the server that began it, it is never asked for on another connection. A
@@ -56,8 +57,13 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 /* A node of several is given this long to answer, or its share of the time;
  * longer than it keeps a request that waits for a leader. */
 #define ANSWER_MS 1000u
-/* A write that stops advancing leaves this much time for another node. */
+/* A write that stops advancing leaves this much time for another node. The
+ * first attempt may use up a default timeout, as on a slow disk; then this is
+ * added. */
 #define RETRY_MS 1300u
+
+/* In a rolling restart, each node hands over and stops. */
+#define INTERRUPTIONS 2u
 
 /* A server that is slow and busy carries out so much of a request in a
  * millisecond: 8 MB a second. */
@@ -631,14 +637,16 @@ static int ask_any(struct remote *r, const struct request *req,
 		   uint64_t deadline_ms, struct reply *reply)
 {
 	struct backoff pause = pauses;
-	const uint64_t first_deadline_ms = deadline_ms;
+	uint64_t base_ms = deadline_ms;
+	size_t interruptions = INTERRUPTIONS * r->addresses.count;
 	char refusal[ERR_TEXT_MAX / 2] = "";
 	bool unsure = false;
 	int code;
 
 	for (size_t tries = 1;; tries++) {
 		bool again = false, passing;
-		uint64_t began, until;
+		bool is_free = tries == 1 && r->transport.is_patient;
+		uint64_t began, until, kept = is_free ? 0 : RETRY_MS;
 
 		code = 0;
 		if (r->socket.fd < 0)
@@ -649,16 +657,23 @@ static int ask_any(struct remote *r, const struct request *req,
 		until = may_repeat(req) ? share_of(r, deadline_ms)
 					: deadline_ms;
 		until += extra_ms(r, req);
-		r->silence_ms = MAX(
-			time_left(until),
-			time_left(deadline_ms - MIN(deadline_ms, RETRY_MS)));
+		r->silence_ms =
+			MAX(time_left(until),
+			    time_left(deadline_ms - MIN(deadline_ms, kept)));
 		r->is_selective = request_traits(req)->reads_only &&
 				  may_repeat(req) &&
 				  tries <= r->addresses.count / 2;
 		code = unsure ? exchange_marked(r, req, &until, reply, &again)
 			      : exchange(r, req, &until, reply, &again);
-		deadline_ms = MAX(deadline_ms,
-				  first_deadline_ms + r->moved_ms - began);
+		deadline_ms = MAX(deadline_ms, base_ms + r->moved_ms - began);
+		if (is_free && r->transport.hung != NULL)
+			deadline_ms = MAX(deadline_ms,
+					  clock_monotonic_ms() + RETRY_MS);
+		if (interruptions != 0 &&
+		    (code != 0 || reply->code == KV_EUNKNOWN)) {
+			interruptions--;
+			base_ms += r->moved_ms - began;
+		}
 		if (code == 0 && reply->code == KV_EUNAVAILABLE)
 			snprintf(refusal, sizeof(refusal), "%s",
 				 reply->message);

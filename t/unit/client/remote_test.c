@@ -26,13 +26,14 @@
 #define HANG_UP "hang up" /* close without an answer */
 #define SILENCE "silence" /* keep the connection and say nothing */
 #define HALF "half"	  /* send half a line, then close */
+#define ADVANCE "advance" /* interim replies for ten moments, then close */
 #define AND_CLOSE "+"	  /* before a line: close after it */
 
 #define SLOWLY "~" /* before lines: a moment passes before each */
 #define LATE "@"   /* before a line: LATE_MS pass before it */
 #define LATE_MS 700
 
-#define STEPS_MAX 8
+#define STEPS_MAX 12
 
 static struct {
 	char dir[32], path[64], address[80];
@@ -122,6 +123,10 @@ static void *serve(void *arg)
 			usleep(LATE_MS * 1000);
 			step++;
 		}
+		for (int n = 0; strcmp(step, ADVANCE) == 0 && n < 10; n++)
+			say_slowly(fd, "{\"progress\":0}\n");
+		if (strcmp(step, ADVANCE) == 0)
+			step = HANG_UP;
 		if (step[0] == SLOWLY[0])
 			say_slowly(fd, step + 1);
 		if (strcmp(step, SILENCE) == 0 || step[0] == SLOWLY[0])
@@ -377,6 +382,35 @@ static void a_cluster_is_told_that_a_write_comes_again(void)
 	CHECK_INT(set(db), 0);
 	CHECK(strstr(server.last, "\"number\":2,\"again\":true") != NULL);
 	CHECK_INT(server_stop(db), 3);
+}
+
+static int set_with_little_patience(kv *db)
+{
+	client_set_timeout(db, 1800);
+	client_be_patient(db);
+	return set(db);
+}
+
+/* As in a rolling restart. */
+static void only_silence_counts_against_an_interrupted_write(void)
+{
+	kv *db;
+
+	SERVER(ADVANCE, ADVANCE, ADVANCE, ADVANCE, STORED);
+	db = cluster_client();
+	CHECK_INT(set_with_little_patience(db), 0);
+	CHECK_INT(server_stop(db), 5);
+}
+
+static void a_write_that_starts_over_for_ever_ends(void)
+{
+	kv *db;
+
+	SERVER(ADVANCE, ADVANCE, ADVANCE, ADVANCE, ADVANCE, ADVANCE, ADVANCE,
+	       ADVANCE, ADVANCE, ADVANCE, STORED);
+	db = cluster_client();
+	CHECK_INT(set_with_little_patience(db), KV_EUNKNOWN);
+	CHECK(server_stop(db) < 10);
 }
 
 static void the_first_release_gets_a_retry_without_the_mark(void)
@@ -739,6 +773,8 @@ TEST_MAIN(T(the_interim_replies_of_retries_do_not_add_up),
 	  T(an_idle_connection_that_was_closed_costs_no_write),
 	  T(what_is_not_available_is_asked_again_while_there_is_time),
 	  T(a_cluster_is_told_that_a_write_comes_again),
+	  T(only_silence_counts_against_an_interrupted_write),
+	  T_FULL(a_write_that_starts_over_for_ever_ends),
 	  T(the_first_release_gets_a_retry_without_the_mark),
 	  T(a_node_that_hangs_is_left_before_it_has_a_request),
 	  T(a_write_that_nobody_can_tell_of_is_unknown_at_once),
