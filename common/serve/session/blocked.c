@@ -172,17 +172,14 @@ void wait_end(struct wait *w, enum unblock how)
 	}
 	if (w->is_remote && w->session != NULL)
 		node_send_ticket(w->session->hub->node, w->ticket);
-	if (how == UNBLOCK_STOPPING)
-		reply = (struct reply){.code = KV_EUNAVAILABLE,
-				       .message = "the server is stopping"};
-	else if (how == UNBLOCK_RIGHTS)
+	if (how == UNBLOCK_RIGHTS)
 		reply = (struct reply){.code = KV_EPERM,
 				       .message = "the user's rights changed "
 						  "while the command waited"};
 	else if (how == UNBLOCK_ERROR)
 		reply.encoded = slice_str("-UNBLOCKED client unblocked via "
 					  "CLIENT UNBLOCK\r\n");
-	else if (w->timeout_reply.len != 0)
+	else if (how != UNBLOCK_STOPPING && w->timeout_reply.len != 0)
 		reply.encoded = buf_slice(&w->timeout_reply);
 	finish(w, &reply);
 }
@@ -289,7 +286,9 @@ static void on_attempt(void *arg, const struct request *req,
 	struct wait_report report;
 
 	(void)req;
-	if (!read_report(reply, &report))
+	if (reply->code == KV_EUNAVAILABLE && w->ending == UNBLOCK_STOPPING)
+		finish(w, &(struct reply){.encoded = slice_of("", 0)});
+	else if (!read_report(reply, &report))
 		finish(w, reply);
 	else if (w->task.size > COMMAND_MAX)
 		finish(w, &too_long);

@@ -54,9 +54,9 @@ bool blocked_is_waiting(const struct session *s);
 enum unblock {
 	UNBLOCK_NONE,
 	UNBLOCK_TIMEOUT,
-	UNBLOCK_ERROR,	/* CLIENT UNBLOCK ... ERROR */
-	UNBLOCK_RIGHTS, /* those of its user have changed */
-	UNBLOCK_STOPPING,
+	UNBLOCK_ERROR,	  /* CLIENT UNBLOCK ... ERROR */
+	UNBLOCK_RIGHTS,	  /* those of its user have changed */
+	UNBLOCK_STOPPING, /* no reply: clients reconnect only after a close */
 };
 
 /* Ends the client's wait, if it has one. An attempt that is under way still
