@@ -3,9 +3,13 @@
  */
 #include "serve/loop/commit_delay.h"
 
+#include <sys/param.h>
+
 /* After so many groups that waited in vain, one in so many tries again. */
 #define VAIN_MAX 4u
 #define TRY_EVERY 32u
+/* Clients that do not pause come back at least this often. */
+#define ARRIVAL_NS 100000u
 
 void commit_delay_init(struct commit_delay *g)
 {
@@ -42,7 +46,8 @@ bool commit_delay_waits(struct commit_delay *g, uint64_t now_ns,
 		return false;
 	if (g->since_ns == 0) {
 		g->since_ns = now_ns;
-		g->awaited = missing(g);
+		g->enough = missing(g) -
+			    MIN(missing(g), MAX(1, sync_ns / 2 / ARRIVAL_NS));
 	}
 	return now_ns - g->since_ns < sync_ns / 2;
 }
@@ -50,10 +55,9 @@ bool commit_delay_waits(struct commit_delay *g, uint64_t now_ns,
 void commit_delay_next(struct commit_delay *g)
 {
 	if (g->since_ns != 0)
-		g->in_vain =
-			missing(g) < g->awaited || missing(g) <= g->joined / 4
-				? 0
-				: g->in_vain + 1;
+		g->in_vain = missing(g) <= MAX(g->enough, g->joined / 4)
+				     ? 0
+				     : g->in_vain + 1;
 	g->missing[1] = g->missing[0];
 	g->missing[0] = g->joined;
 	g->joined = 0;

@@ -8,8 +8,8 @@
  * one of the last two groups and are missing, half as long as a sync takes.
  * (PostgreSQL's commit_delay, adaptive.)
  *
- * Where that brings none of them, it is left alone for a while: clients that
- * think between their writes are not worth waiting for.
+ * Where that brings few of them for the time that it takes, it is left alone
+ * for a while: clients that pause between writes are not worth waiting for.
  *
  * Pure bookkeeping: times are given. Threads: inside the gate.
  */
@@ -25,8 +25,8 @@ struct commit_delay {
 	size_t joined;	   /* clients in this group */
 	size_t missing[2]; /* not in it, but in the last one; the one before */
 	uint64_t since_ns; /* when first asked; 0: not yet */
-	size_t awaited;	   /* missing then */
-	unsigned in_vain;  /* groups in a row that none of many came to */
+	size_t enough; /* the wait has paid if no more are missing after it */
+	unsigned in_vain; /* groups in a row that none of many came to */
 };
 
 void commit_delay_init(struct commit_delay *g);

@@ -153,7 +153,23 @@ static void waiting_goes_on_while_it_brings_some(void)
 	}
 }
 
+static void but_not_if_it_takes_long_for_so_few(void)
+{
+	unsigned waited = 0;
+
+	begin();
+	join(0, 8);
+	for (unsigned i = 0; i < 20; i++) {
+		commit_delay_next(&g);
+		join(i % 2 * 4, i % 2 * 4 + 3);
+		waited += commit_delay_waits(&g, now, 25 * SYNC_NS);
+		join(i % 2 * 4, i % 2 * 4 + 4);
+	}
+	CHECK_INT(waited, 4);
+}
+
 TEST_MAIN(T(waiting_goes_on_while_it_brings_some),
+	  T(but_not_if_it_takes_long_for_so_few),
 	  T(a_lone_client_waits_for_nobody),
 	  T(a_group_that_nobody_waits_for_begins_at_once),
 	  T(two_halves_become_one_group), T(a_client_counts_once),
