@@ -18,7 +18,8 @@
  * a restart. Nothing is saved, because clocks can be wrong.
  *
  * A node does not claim to be older if its cluster was never written to, or if
- * the other founding lies in its clock's future.
+ * a founding that does lies in its clock's future. Nor if it has run since its
+ * own founding: another one of the same list needed this node before that.
  *
  * A founder that is dialled by a node which it had added earlier needs no
  * clock. It is superseded: it keeps its store, but from then on is a member of
@@ -224,7 +225,8 @@ static bool is_unused(const struct primary *p)
 
 uint64_t primary_created_ms(const struct primary *p)
 {
-	return is_unused(p) ? HELLO_NOT_OLDER : p->rivalry.created_ms;
+	return is_unused(p) || p->rivalry.concedes ? HELLO_NOT_OLDER
+						   : p->rivalry.created_ms;
 }
 
 /* A founding without a time is at least as old as a member's store. */
@@ -251,9 +253,13 @@ int primary_check_founding(struct primary *p, const struct peer_hello *hello)
 	struct rivalry *r = &p->rivalry;
 	bool is_first, is_second = is_older(other, hello->created_ms, own);
 
-	if (differ(own, other) && hello->created_ms != HELLO_NOT_OLDER &&
-	    other.time_ms > p->events.wall_ms(p->events.arg) + SKEW_MS)
-		r->created_ms = HELLO_NOT_OLDER;
+	if (differ(own, other))
+		r->concedes =
+			(r->began_here && other.time_ms < own.time_ms &&
+			 hello->cluster_id == p->state.cluster_id) ||
+			(hello->created_ms != HELLO_NOT_OLDER &&
+			 other.time_ms >
+				 p->events.wall_ms(p->events.arg) + SKEW_MS);
 	is_first = is_older(own, primary_created_ms(p), other);
 	if (strcmp(r->elder, hello->name) == 0 && !is_second)
 		r->elder[0] = '\0';

@@ -206,7 +206,7 @@ static void maybe_begin(struct primary *p)
 			return;
 		m->dir_id = met->member.dir_id;
 	}
-	p->state.began = true;
+	p->state.began = p->rivalry.began_here = true;
 	primary_raise_protocol(p); /* the first entry depends on it */
 	primary_say(p, "all members have connected: starting the cluster");
 	/* With their directory ids, which the core counts with. */

@@ -60,6 +60,8 @@ struct rivalry {
 	char elder[MEMBER_NAME_MAX +
 		   1];	     /* a peer of an older founding, or "" */
 	uint64_t created_ms; /* of this node's store; 0: unknown */
+	bool began_here;     /* this process took part in the founding */
+	bool concedes;	     /* it does not claim to be older */
 	unsigned link_epoch; /* see primary_link_epoch() */
 };
 

@@ -5,6 +5,7 @@
 #include "primary_cluster.h"
 
 #include "check/sim/sim_impl.h"
+#include "coord/primary/primary_impl.h"
 
 #define DAY_MS INT64_C(86400000)
 
@@ -88,6 +89,36 @@ static void a_leader_whose_large_frames_are_lost_is_replaced(void)
 	}
 }
 
+/* After an outage, TCP resumes later on some connections than on others. */
+static void a_new_leader_does_not_count_an_earlier_stall(void)
+{
+	unsigned old, heir;
+	uint64_t began_us;
+
+	begin_at_distance((struct sim_options){.members = 3}, 2);
+	old = leader();
+	heir = follower();
+	CHECK_INT(outcome(sim_order(net, old, CLUSTER_TRANSFER, heir)), 0);
+	began_us = sim_now_us(net);
+	while (primary_leads(sim_primary(net, heir))) {
+		struct primary *p = sim_primary(net, heir);
+
+		for (unsigned to = 1; to <= 3; to++) {
+			struct link_meter *m =
+				primary_meter(p, sim_member(net, heir, to)->id);
+
+			if (m != NULL) {
+				m->stalled_ms = p->now - 3000;
+				m->probed_ms = p->now;
+			}
+		}
+		sim_run_ms(net, 1);
+		CHECK(sim_now_us(net) - began_us < 2000000);
+	}
+	CHECK(sim_now_us(net) - began_us > 500000);
+	finish();
+}
+
 static void a_restarted_masterless_node_needs_no_leader(void)
 {
 	unsigned node;
@@ -151,7 +182,38 @@ static void a_slow_clock_does_not_keep_a_second_founding_serving(void)
 		found_in_the_past(i % 2, i / 2);
 }
 
-TEST_MAIN(T(without_a_quorum_a_write_fails_and_reports_no_progress),
+static void a_fast_clock_does_not_stop_the_first_founding(void)
+{
+	for (unsigned masterless = 0; masterless <= 1; masterless++) {
+		begin_at_distance(
+			(struct sim_options){.members = 3,
+					     .masterless = masterless},
+			2);
+		for (unsigned node = 1; node <= 3; node++)
+			sim_crash(net, node, SIM_KILL);
+		for (unsigned node = 1; node <= 3; node++) {
+			sim_unmount(net, node);
+			sim_skew(net, node, 30 * DAY_MS);
+			CHECK_INT(sim_start(net, node), 0);
+		}
+		check_served(3, 10000);
+		for (unsigned node = 1; node <= 2; node++) {
+			sim_crash(net, node, SIM_KILL);
+			sim_skew(net, node, 0);
+			sim_mount(net, node);
+		}
+		for (unsigned node = 1; node <= 2; node++)
+			CHECK_INT(sim_start(net, node), 0);
+		sim_run_ms(net, 8000);
+		CHECK(has(1, "key", "value"));
+		CHECK_INT(sim_get(net, 3, "key")->code, KV_EUNAVAILABLE);
+		finish();
+	}
+}
+
+TEST_MAIN(T(a_new_leader_does_not_count_an_earlier_stall),
+	  T(a_fast_clock_does_not_stop_the_first_founding),
+	  T(without_a_quorum_a_write_fails_and_reports_no_progress),
 	  T(a_leader_whose_large_frames_are_lost_is_replaced),
 	  T(a_restarted_masterless_node_needs_no_leader),
 	  T(a_slow_clock_does_not_keep_a_second_founding_serving))
