@@ -34,6 +34,9 @@
 /* Why a feed was ended. */
 enum { DONE = 1, STOPPED, TRY_NEXT_NODE };
 
+/* Without a quorum a request ends a second early. Without -t, one more gets
+ * this long; with it, the next would take as long as the last. */
+#define ELECTION_MS 2000u
 #define RETRY_MS 100u
 /* An idle store gets an empty file now and then, which says that it was idle.
  */
@@ -66,6 +69,7 @@ struct capture {
 	bool must_scan;
 	bool archive_failed;	/* the error is not the store's */
 	bool heard;		/* on this connection */
+	bool lacked_quorum;	/* in the last attempt */
 	bool is_lost;		/* a warning has said so */
 	bool connected;		/* ever */
 	bool has_run;		/* some connection has worked */
@@ -97,12 +101,18 @@ static int ask_barrier(struct capture *c)
 	struct request ping = {.op = OP_PING, .wants_position = true};
 	uint64_t now = clock_monotonic_ms();
 	struct reply reply;
-	int r = client_ask(c->db, &ping, &reply);
+	unsigned timeout_ms = client_timeout_ms(c->db);
+	int r;
 
-	if (r != 0)
-		return r;
-	c->barrier = (struct barrier){now, reply.version, false};
-	return profile_floor(c->db, &c->floor);
+	if (c->lacked_quorum && c->options->where->timeout_ms == 0)
+		client_set_timeout(c->db, ELECTION_MS);
+	r = client_ask(c->db, &ping, &reply);
+	if (r == 0) {
+		c->barrier = (struct barrier){now, reply.version, false};
+		r = profile_floor(c->db, &c->floor);
+	}
+	client_set_timeout(c->db, timeout_ms);
+	return r;
 }
 
 /* Users can be reloaded while a stream runs. And a listing, unlike a feed's
@@ -541,8 +551,9 @@ static int run(struct capture *c)
 		r = end_attempt(c, r);
 		if (c->heard)
 			deadline_ms = clock_monotonic_ms() + patience_ms;
-		else if (r == KV_EUNAVAILABLE) /* the next would take as long */
+		else if (r == KV_EUNAVAILABLE && o->where->timeout_ms != 0)
 			retry_ms = clock_monotonic_ms() - began_ms;
+		c->lacked_quorum = !c->heard && r == KV_EUNAVAILABLE;
 		if (r == TRY_NEXT_NODE)
 			continue;
 		if (r == DONE && !c->follows)
