@@ -33,7 +33,8 @@ struct pipeline {
 	bool may_overlap;	   /* see store_allow_overlap() */
 	bool drains;		   /* see store_drain_flushes() */
 	struct synced_ranges synced;
-	struct file *mark_file; /* DIR/kv.mark, or NULL; under synced.lock */
+	atomic_bool has_stepped; /* see store_flush_has_stepped() */
+	struct file *mark_file;	 /* DIR/kv.mark, or NULL; under synced.lock */
 	char *stray; /* the flush's: a rolled-back segment's file, or NULL */
 	struct steps *steps; /* a record that is being applied; or NULL */
 	struct stepped_write *stepped; /* until steps_end(); or NULL */

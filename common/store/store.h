@@ -217,6 +217,8 @@ int store_heal(struct store *s, struct slice bytes);
  * full disk it succeeds, and the segment is rewritten later. */
 int store_sync_healed(struct store *s);
 bool store_is_flushing(const struct store *s);
+/* Beginning a segment takes several syncs: whether one has ended since. */
+bool store_flush_has_stepped(struct store *s);
 
 uint64_t store_appended(const struct store *s); /* highest number given out */
 uint64_t store_durable(const struct store *s);	/* all up to here on disk */

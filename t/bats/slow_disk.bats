@@ -101,3 +101,13 @@ overlap_fail_and_crash() {
 	kv-del awaited
 	assert_all_keys
 }
+
+@test "a Raft write that begins a segment outlasts its several slow syncs" {
+	start_faulty_cluster
+	export KV_ADDR=${members//n[1-9]=/}
+	seq -f 'row:%050g	v' 30000 >rows
+	for node in n1 n2 n3; do printf '%2500s' '' >$node.slow; done
+	kv-set --bulk rows
+	rm n?.slow
+	assert_equal "$(kv-get --count --prefix row:)" 30000
+}

@@ -89,6 +89,9 @@ void primary_mind_disk(struct primary *p)
 {
 	bool stalled = is_stalled(p), forwarded = p->replica.coord.forwards;
 
+	/* The clients that wait for it see progress. */
+	if (stalled && p->core.leads && store_flush_has_stepped(p->store))
+		p->replica.coord.exec.advanced_ms = p->now;
 	if (!stalled)
 		recover(p);
 	else if (p->disk.state == DISK_OK)

@@ -389,18 +389,31 @@ static void mark_synced(struct store *s, const struct group *g)
 	pthread_mutex_unlock(&x->lock);
 }
 
+static int note_step(const struct store_flush *job, int r)
+{
+	if (r == 0 && job->group->opens)
+		job->store->commit.has_stepped = true;
+	return r;
+}
+
+bool store_flush_has_stepped(struct store *s)
+{
+	return s->commit.has_stepped &&
+	       atomic_exchange(&s->commit.has_stepped, false);
+}
+
 void store_flush_run(struct store_flush *job)
 {
 	struct group *g = job->group;
 	int r = job->store->commit.stray ? remove_stray(job->store) : 0;
 
 	if (r == 0 && g->opens)
-		r = begin_file(job);
+		r = note_step(job, begin_file(job));
 	if (r == 0)
-		r = write_group(job);
+		r = note_step(job, write_group(job));
 	job->starved = space_is_out(r) && job->short_of == 0;
 	if (r == 0 && g->opens) {
-		r = name_file(job);
+		r = note_step(job, name_file(job));
 		/* From now on a store without segments has lost them; and one
 		 * without this one, which no segment before it will name. */
 		if (r == 0 && (job->store->ident.least_manifest == 0 ||
