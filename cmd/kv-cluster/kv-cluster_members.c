@@ -229,31 +229,28 @@ static int go_on_repairing(struct cluster_job *job, struct copy_wait *w)
 	}
 }
 
-/* The node's ID, if it is a voter; else "". */
-static const char *ask_id(const struct cluster_job *job,
-			  struct cluster_status *status)
+static bool was_repaired(const struct cluster_job *job)
 {
+	struct cluster_status status;
 	const struct node_status *node;
-	const struct member *m;
 
-	cluster_gather(job, &job->members, status);
-	node = status_find(status, job->operand);
-	m = members_find_name(&status->members, job->operand);
-	return node != NULL && m != NULL && m->voter ? node->id : "";
+	cluster_gather(job, &job->members, &status);
+	node = status_find(&status, job->operand);
+	return node != NULL && node->was_repaired &&
+	       strcmp(node->condition, "ok") == 0;
 }
 
 int cluster_repair(struct cluster_job *job, struct out *out)
 {
 	struct copy_wait w = {.job = job, .name = job->operand};
-	struct cluster_status before, after;
-	const char *id = ask_id(job, &before);
-	int r = order_node(job, CLUSTER_REPAIR);
+	int r;
 
-	if (r == 0 && id[0] != '\0' && strcmp(id, ask_id(job, &after)) == 0)
+	if (was_repaired(job))
 		fprintf(stderr,
-			"kv-cluster: an interrupted repair of '%s' had "
-			"finished; another would erase it again\n",
+			"kv-cluster: an interrupted repair of '%s' has "
+			"finished, so it is not erased this time\n",
 			job->operand);
+	r = order_node(job, CLUSTER_REPAIR);
 	while (r == KV_EUNKNOWN || r == KV_EUNREACHABLE)
 		r = copy_wait_end(&w, go_on_repairing(job, &w));
 	/* Interrupted after the first half: what is left is to add it. */
@@ -263,6 +260,9 @@ int cluster_repair(struct cluster_job *job, struct out *out)
 			      members_find_name(&job->members, job->operand));
 	if (r == 0)
 		r = cluster_await_node(job, job->operand);
+	/* The leader that has finished it has not reported that. */
+	if (r == 0 && w.deadline_ms != 0 && was_repaired(job))
+		(void)order_node(job, CLUSTER_REPAIR);
 	if (r == 0)
 		buf_printf(&out->buf, "%s repaired\n", job->operand);
 	return r;

@@ -105,6 +105,8 @@ static void take_line(struct node_status *node, const struct info_line *line)
 		take_clock(node, line->text);
 	else if (strcmp(line->name, "quorum") == 0)
 		node->quorum = take_number(line->text) != 0;
+	else if (strcmp(line->name, "repair") == 0)
+		node->was_repaired = true;
 	else if (strcmp(line->name, "disk_stalled") == 0)
 		node->disk_stalled = take_number(line->text) != 0;
 }

@@ -56,6 +56,7 @@ struct node_status {
 	/* A majority is there and answers it; where one leads: and it does. */
 	bool quorum;
 	bool disk_stalled, masterless;
+	bool was_repaired; /* and no command has reported that */
 	struct tls_expiry expiry;
 	/* By how much its clock is ahead of the leader's, if it knows. */
 	bool has_clock;

@@ -71,6 +71,7 @@ struct replica {
 	/* Set by the owner: this node reaches a majority only over congested
 	 * links, while the other nodes have one without it. */
 	bool is_bypassed;
+	size_t partial_bytes; /* the same: of a frame that is arriving */
 };
 
 /* See the functions below. All times are monotonic ms. */

@@ -196,7 +196,7 @@ bool primary_is_removed(const struct primary *p);
 
 /* What info has as its state: "ok", or what keeps it from taking part fully. */
 const char *primary_state_text(const struct primary *p);
-/* Adds member_states, cluster_size, failures_tolerated and the last writes. */
+/* Adds member_states, cluster_size, failures_tolerated and a few more. */
 struct info_lines;
 void primary_add_health(struct primary *p, struct info_lines *l);
 

@@ -106,6 +106,13 @@ static bool has_record(struct primary *p, const char *prefix,
 	       id.len == 8 && get_le64(id.data) == m->id;
 }
 
+bool primary_repair_is_unreported(struct primary *p)
+{
+	const struct member *m = members_find(primary_members(p), p->state.id);
+
+	return m != NULL && m->voter && has_record(p, REPAIRED_KEY, m);
+}
+
 /* ---- changes of the members ---- */
 
 /* What the members would be then; KV_EUNAVAILABLE: not now. */

@@ -68,6 +68,9 @@ static inline bool admin_takes_out(const struct admin *a, uint64_t id)
 		a->command.kind == CLUSTER_REPAIR);
 }
 
+/* Of this node: it has finished, and the next command only says so. */
+bool primary_repair_is_unreported(struct primary *p);
+
 /* See replica_resign(). */
 void primary_resign(struct replica *r);
 bool primary_resigns(const struct replica *r);

@@ -262,14 +262,16 @@ bool primary_needs_repair(struct primary *p, const struct member *m)
 	       (r != NULL && r->id == m->id && health_is_loss(r->state));
 }
 
-/* For kv-cluster to find out whether a survivor lacks writes of this node. */
-static void add_last_writes(struct primary *p, struct info_lines *l)
+/* What kv-cluster needs after a repair or --survivor. */
+static void add_records(struct primary *p, struct info_lines *l)
 {
 	size_t before = l->text.len;
 	struct slice value;
 
 	if (p->store == NULL)
 		return;
+	if (primary_repair_is_unreported(p))
+		info_add_text(l, "repair", "unreported");
 	if (p->members.removed) {
 		primary_last_write(p, &l->text);
 		info_add_since(l, "last_write", before);
@@ -299,7 +301,7 @@ void primary_add_health(struct primary *p, struct info_lines *l)
 	info_add_number(l, "cluster_size", list->n);
 	info_add_number(l, "failures_tolerated",
 			healthy > majority ? healthy - majority : 0);
-	add_last_writes(p, l);
+	add_records(p, l);
 }
 
 /* ---- replies ---- */
@@ -326,7 +328,8 @@ static void add_log(struct primary *p, struct info_lines *l)
 	if (primary_lag_ms(p) != UINT64_MAX)
 		info_add_number(l, "lag_ms", primary_lag_ms(p));
 	info_add_number(l, "incoming_bytes",
-			p->fetch.bytes + p->pieces.stage.bytes.len);
+			p->fetch.bytes + p->pieces.stage.bytes.len +
+				p->replica.partial_bytes);
 	if (p->clock.known)
 		info_add_signed(l, "clock_ahead_ms", p->clock.ahead_ms);
 }

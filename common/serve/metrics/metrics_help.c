@@ -125,7 +125,7 @@ static const struct {
 	{"commit_index", "The last entry known to be committed."},
 	{"applied_index", "The last entry applied to the store."},
 	{"lag", "Committed entries that this node has yet to apply."},
-	{"incoming_bytes", "Received of a snapshot or a large entry so far."},
+	{"incoming_bytes", "Received from other nodes, and not yet stored."},
 	{"lag_ms", "Time since this node heard from the leader."},
 	{"clock_ahead_ms",
 	 "Lower bound on this clock's offset from the leader's."},

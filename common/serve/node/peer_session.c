@@ -425,6 +425,9 @@ static enum feed_result feed_frame(struct peer_session *p, struct feed *feed)
 	struct frame frame;
 
 	node_note_input(p->node, &p->inbound);
+	if (p->waiting != 0)
+		node_replica(p->node)->partial_bytes =
+			next == PEER_MORE ? input.len : 0;
 	if (next == PEER_MORE) {
 		if (input.len > p->waiting)
 			node_hear(p->node, &p->shake.other);
