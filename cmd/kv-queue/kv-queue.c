@@ -193,7 +193,7 @@ static void add_options(struct options *o, struct job *job)
 		 .commands = "work"},
 		{"replace", 'I', "STRING",
 		 "replace STRING in the ARGUMENTs by the job, which is also "
-		 "the input",
+		 "the input unless --arg is given",
 		 .text = &h->each.placeholder, .commands = "work"},
 		{"lease", 0, "SECONDS",
 		 "a job is free this long after its worker's last renewal (10)",

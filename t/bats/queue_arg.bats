@@ -35,7 +35,7 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	done
 	run -2 kv-queue work --arg q: sh -c
 	run -2 kv-queue work --arg q: sh -co
-	run -2 kv-queue work --arg -I % q: echo %
+	run -2 kv-queue work --arg -I % q: sh -c 'echo %'
 	run -0 kv-queue work -I % q: sh -c 'echo %'
 	assert_line --partial 'would run as code'
 	assert_line a
@@ -43,6 +43,45 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	echo 'echo "$@"' >script
 	run -0 kv-queue work --arg q: sh script -c {}
 	assert_output '-c b'
+}
+
+@test "with --arg, -I names the only placeholder" {
+	add a.b
+	run -2 kv-queue work --arg q: sh -c 'echo "$1" {}' sh {}
+	assert_output --partial 'add -I @'
+	run -2 kv-queue work --arg -I @ q: echo {}
+	run -0 kv-queue work --arg -I @ q: sh -c 'echo "$1" {} {.} {#}; cat' sh @
+	assert_output 'a.b {} {.} {#}'
+}
+
+# warnings COMMAND... - of two jobs. Nothing has to run for that.
+warnings() {
+	add a b
+	kv-queue work --arg q: true "$@" 2>&1 | grep -c warning
+}
+
+@test "--arg warns once of other placeholders, and of a job that a shell would run or not see" {
+	for word in 'out/{#}.txt' '{%}' '{//}' '{1}' 'x/{1.}' '{= s/a/b/ =}'; do
+		assert_equal "$word $(warnings {} "$word")" "$word 1"
+	done
+	assert_equal "$(warnings su app -c 'gzip {}')" 1
+	assert_equal "$(warnings su app -c)" 1
+	assert_equal "$(warnings runuser -l app --command='gzip {}')" 1
+	assert_equal "$(warnings script -qec 'gzip {/}' /dev/null)" 1
+	assert_equal "$(warnings ssh -p 22 host gzip {} -v)" 1
+	assert_equal "$(warnings ssh host gzip)" 1
+	assert_equal "$(warnings sh -c 'gzip "$1"')" 1
+	assert_equal "$(warnings bash -ec 'gzip "${@}"' {})" 1
+}
+
+@test "and of nothing else" {
+	assert_equal "$(warnings grep -E 'a{1}' {})" 0
+	assert_equal "$(warnings sh -c 'echo ${#} "${1}"' sh)" 0
+	assert_equal "$(warnings sh -c 'gzip "$0"')" 0
+	assert_equal "$(warnings sh -c 'cp "$0" "$1"' from)" 0
+	assert_equal "$(warnings su app -c 'gzip "$0"' {})" 0
+	assert_equal "$(warnings runuser -u app -- gzip -c {})" 0
+	assert_equal "$(warnings ssh -i key -v root@{} uptime)" 0
 }
 
 @test "-I warns once if commands read the job from their input" {
@@ -136,6 +175,13 @@ on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 	run -0 on_terminal 'kv-queue work --progress q: printf "50%%\r"'
 	assert_output --partial '50%\r'
 	refute_output --partial '50%\r\r\n'
+}
+
+@test "--progress prints whole lines if a pipe may lead to the terminal" {
+	add 0.3
+	run -0 on_terminal 'kv-queue work --progress --arg q: sh -c "sleep \$1; echo result" sh | tee log'
+	assert_output --regexp 'running[^\\]*.r.n'
+	assert_output --partial '\nresult\r\n'
 }
 
 @test "--progress draws no line from the background" {

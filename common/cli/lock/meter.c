@@ -2,7 +2,8 @@
  * meter.c - kv-queue work --progress, in the supervisor of the workers.
  *
  * On a terminal, their output passes through a pipe, so that it does not mix
- * with the progress line.
+ * with the progress line. What a program such as tee prints of it cannot, so
+ * then the progress comes as whole lines, ever more rarely.
  */
 #include "cli/program.h"
 
@@ -13,6 +14,7 @@
 
 #include <inttypes.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 
 /* The queue is counted this often, for at most this part of the time. */
 #define COUNT_MS 1000u
@@ -85,7 +87,11 @@ static void describe(const struct queue_meter *m, const struct each *each,
 
 int meter_begin(struct queue_meter *m, const struct each *each)
 {
-	*m = (struct queue_meter){0};
+	struct stat st;
+
+	*m = (struct queue_meter){
+		.is_piped = fstat(STDOUT_FILENO, &st) == 0 &&
+			    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode))};
 	progress_begin(&m->line, each->shows_progress ? STDERR_FILENO : -1, 0);
 	if (m->line.fd >= 0 &&
 	    (pipe2(m->output, O_CLOEXEC) != 0 ||
@@ -118,17 +124,23 @@ static void copy_output(struct queue_meter *m)
 
 void meter_update(struct queue_meter *m, const struct each *each)
 {
+	uint64_t now = clock_monotonic_ms();
 	struct buf text = {0};
 
 	copy_output(m);
 	if (m->line.fd < 0 || m->is_in_line ||
 	    tcgetpgrp(m->line.fd) != getpgrp())
 		return;
-	if (clock_monotonic_ms() >= m->count_ms)
+	if (now >= m->count_ms)
 		count_jobs(m, each);
 	describe(m, each, false, &text);
-	if (!buf_failed(&text))
+	if (!buf_failed(&text) && !m->is_piped)
 		progress_say(&m->line, text.data);
+	if (!buf_failed(&text) && m->is_piped && now >= m->print_ms) {
+		program_log("", program_invocation_short_name, text.data);
+		m->print_ms = now + COUNT_MS +
+			      (now - m->line.started_ms) / COUNT_PART;
+	}
 	buf_release(&text);
 }
 

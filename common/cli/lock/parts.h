@@ -140,9 +140,10 @@ struct queue_meter {
 	struct progress_line line;
 	uint64_t total; /* jobs in the queue, and those that we have ended */
 	bool has_total;
-	int output[2];	   /* a pipe, if the line is shown; it raises SIGCHLD */
-	bool is_in_line;   /* that output has not ended its line */
-	uint64_t count_ms; /* when to count them again */
+	int output[2];	 /* a pipe, if the line is shown; it raises SIGCHLD */
+	bool is_in_line; /* that output has not ended its line */
+	bool is_piped;	 /* standard output */
+	uint64_t count_ms, print_ms; /* when to count and print again */
 };
 
 int meter_begin(struct queue_meter *m, const struct each *each);
