@@ -38,6 +38,9 @@ static void add_options(struct options *o, struct job *job)
 		{"release", 0, NULL,
 		 "end the hold on NAME; a running command keeps its lock",
 		 .given = &job->release},
+		{"foreground", 0, NULL,
+		 "leave COMMAND in the caller's process group, as flock does",
+		 .given = &h->foreground},
 		{"quiet", 'q', NULL, "do not report that the lock is held",
 		 .given = &h->quiet},
 		{"list", 0, NULL, "list the held locks and their holders",
@@ -120,6 +123,8 @@ static int check_options(struct job *job, size_t n, char **operands)
 		why = "--parallel, --tries, --dead and --drain require --each";
 	else if (h->hold_ms != 0 && (job->each || job->list))
 		why = "--hold cannot be combined with --each or --list";
+	else if (h->foreground && job->each)
+		why = "--foreground cannot be combined with --each";
 	if (why != NULL)
 		return err_set(KV_EUSAGE, "%s", why);
 	h->argv = operands + !job->each + dashes;

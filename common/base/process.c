@@ -141,40 +141,23 @@ bool process_group_is_busy(pid_t group)
 	return group_has_member(group, true);
 }
 
-static bool is_ancestor_or_self(pid_t pid)
+int process_group_has(const char *const *names)
 {
-	struct process p = {.parent = getpid()};
-
-	for (int depth = 0; depth < DEPTH_MAX && p.parent != pid; depth++)
-		if (!read_process(p.parent, &p))
-			break;
-	return p.parent == pid;
-}
-
-static bool has_name_in(pid_t pid, const char *const *names)
-{
-	while (*names != NULL && !process_is_named(pid, *names))
-		names++;
-	return *names != NULL;
-}
-
-enum job_members process_job_members(const char *const *names)
-{
-	enum job_members found = JOB_ONLY_NAMED;
+	DIR *proc = open_proc();
 	struct process p;
-	DIR *proc;
+	int found = read_process(getppid(), &p) && p.busy ? -1 : 0;
 
-	if (read_process(getppid(), &p) && p.busy)
-		return JOB_STARTING;
-	proc = open_proc();
 	if (proc == NULL)
-		return JOB_OTHERS;
-	while (found != JOB_OTHERS && next_process(proc, &p))
-		if (p.group == getpgrp() && p.alive &&
-		    !is_ancestor_or_self(p.pid) && !is_descendant(p, NULL) &&
-		    !has_name_in(p.pid, names))
-			found = p.busy && !p.has_executed ? JOB_STARTING
-							  : JOB_OTHERS;
+		return 0;
+	while (found != 1 && next_process(proc, &p)) {
+		if (p.group != getpgrp() || !p.alive)
+			continue;
+		if (p.busy && !p.has_executed)
+			found = -1;
+		for (const char *const *name = names; *name != NULL; name++)
+			if (process_is_named(p.pid, *name))
+				found = 1;
+	}
 	closedir(proc);
 	return found;
 }

@@ -19,10 +19,9 @@ bool process_group_is_alive(pid_t group);
 /* Whether a member is running, or waiting for the disk. */
 bool process_group_is_busy(pid_t group);
 
-/* Whether the caller's group has only commands with these names, apart from the
- * caller's ancestors and descendants. The list ends with NULL. */
-enum job_members { JOB_STARTING, JOB_ONLY_NAMED, JOB_OTHERS };
-enum job_members process_job_members(const char *const *names);
+/* 1 if the caller's group has a command with one of these names, which end with
+ * NULL. Otherwise 0, or -1 while a shell may still be starting one. */
+int process_group_has(const char *const *names);
 
 /* Of a state in /proc/PID/stat. Only such a process is to be sent SIGCONT,
  * which also discards the SIGSTOP of a tracer that is attaching. LeakSanitizer

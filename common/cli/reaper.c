@@ -46,7 +46,7 @@ struct reaper_shared {
 	_Atomic pid_t command;
 	_Atomic int status; /* the latest, until the caller takes it */
 	_Atomic int error;  /* errno, if the command was not started */
-	_Atomic bool expired;
+	_Atomic bool expired, overslept;
 };
 
 /* The state of the reaper process. */
@@ -57,7 +57,7 @@ struct tree {
 	pid_t witness; /* 0: none */
 	timer_t timer;
 	uint64_t grace_end_ms; /* UINT64_MAX: the grace period has not begun */
-	bool exited;	       /* the command was reaped */
+	bool stopped, exited;  /* the command; it was reaped */
 	bool group_terminated, all_terminated; /* SIGTERM was sent */
 };
 
@@ -214,6 +214,7 @@ static bool reap(struct tree *t)
 			t->witness = 0;
 		if (pid != t->command || t->exited)
 			continue;
+		t->stopped = WIFSTOPPED(status);
 		t->exited = is_final(status);
 		if (t->exited)
 			end_witness(t);
@@ -234,8 +235,11 @@ static void terminate_all(struct tree *t)
 	t->all_terminated = true;
 	if (t->how->own_group && !t->group_terminated)
 		signal_command(t, SIGTERM);
-	signal_command(t, SIGCONT);
+	if (t->how->own_group)
+		signal_command(t, SIGCONT);
 	process_terminate_descendants(t->group_terminated ? t->command : 0);
+	if (t->shared->overslept)
+		signal_caller(t, SIGCONT);
 }
 
 static uint64_t deadline_of(const struct tree *t)
@@ -260,7 +264,14 @@ static uint64_t enforce(struct tree *t)
 	for (int sig = 0; signals != 0; sig++, signals >>= 1)
 		if (signals & 1)
 			signal_command(t, sig);
-	if (t->shared->goal == TERMINATE)
+	if (t->stopped && t->how->stopped_until_ms != NULL &&
+	    !t->all_terminated) {
+		if (now < *t->how->stopped_until_ms)
+			deadline = *t->how->stopped_until_ms;
+		else
+			t->shared->overslept = true;
+	}
+	if (t->shared->goal == TERMINATE || t->shared->overslept)
 		terminate_all(t);
 	return deadline < t->grace_end_ms ? deadline : t->grace_end_ms;
 }
@@ -370,6 +381,13 @@ void reaper_forward_signal(struct reaper *rp, int sig)
 	request(rp, RUN);
 }
 
+/* Only the hangup of a terminal goes to the session leader alone. */
+bool reaper_group_has_signal(const siginfo_t *info)
+{
+	return info->si_code == SI_KERNEL && info->si_signo != SIGALRM &&
+	       (info->si_signo != SIGHUP || getsid(0) != getpid());
+}
+
 int reaper_take_denial(struct reaper *rp)
 {
 	return rp->command > 0 ? atomic_exchange(&rp->shared->denied, 0) : 0;
@@ -395,7 +413,7 @@ static bool exited_normally(struct reaper *rp)
 		if (sigismember(&pending, sig) == 1)
 			reaper_note_signal(rp, sig);
 	return WIFEXITED(rp->status) && !rp->shared->interrupted &&
-	       rp->shared->goal == RUN;
+	       !rp->overslept && rp->shared->goal == RUN;
 }
 
 static enum reaper_event finish(struct reaper *rp)
@@ -428,6 +446,7 @@ enum reaper_event reaper_poll(struct reaper *rp)
 	waitid(P_PID, (id_t)rp->pid, &info, WEXITED | WNOHANG | WNOWAIT);
 	status = atomic_exchange(&rp->shared->status, NO_STATUS);
 	rp->command = rp->shared->command;
+	rp->overslept = rp->shared->overslept;
 	if (status != NO_STATUS)
 		rp->status = status;
 	if (info.si_pid != 0) {
@@ -483,17 +502,12 @@ static void block_signals(struct foreground *f)
 	sigprocmask(SIG_BLOCK, &f->signals, &f->mask);
 }
 
-/* The command is in our process group, so it gets a terminal's signals too.
- * Only the hangup of a terminal goes to the session leader alone. */
 static void forward_signal(const struct foreground *f, struct reaper *reaper)
 {
 	siginfo_t info;
 	int sig = sigwaitinfo(&f->signals, &info);
 
-	if (sig <= 0 || sig == SIGCHLD)
-		return;
-	if (info.si_code != SI_KERNEL || sig == SIGALRM ||
-	    (sig == SIGHUP && getsid(0) == getpid()))
+	if (sig > 0 && sig != SIGCHLD && !reaper_group_has_signal(&info))
 		reaper_forward_signal(reaper, sig);
 }
 

@@ -20,6 +20,7 @@
 #ifndef CLIENT_REAPER_H
 #define CLIENT_REAPER_H
 
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -37,6 +38,9 @@ struct reaper_command {
 	/* By lock_clock_ms(), in shared memory, and only ever raised. Enforced
 	 * even if caller and reaper are stopped. NULL: none. */
 	const _Atomic uint64_t *deadline_ms;
+	/* The same, or NULL. If the command is stopped then, it is terminated,
+	 * and the caller is continued. */
+	const _Atomic uint64_t *stopped_until_ms;
 	/* Called in the reaper when no descendant is left, even if the caller
 	 * has died. Not if the reaper is killed or fails. NULL: none. */
 	void (*clean_up)(void *arg);
@@ -49,10 +53,11 @@ struct reaper {
 	bool spares_daemons;
 	/* Set by reaper_poll(): */
 	pid_t command;
-	int status;   /* of the command, as from waitpid() */
-	int typed;    /* the signal of ^C or ^\, if its own group got one */
-	bool expired; /* the deadline passed */
-	bool killed;  /* the reaper was killed; status says SIGKILL */
+	int status;	/* of the command, as from waitpid() */
+	int typed;	/* the signal of ^C or ^\, if its own group got one */
+	bool expired;	/* the deadline passed */
+	bool overslept; /* see stopped_until_ms */
+	bool killed;	/* the reaper was killed; status says SIGKILL */
 };
 
 enum reaper_event {
@@ -72,6 +77,8 @@ enum reaper_event reaper_poll(struct reaper *rp);
 void reaper_note_signal(struct reaper *rp, int sig);
 /* Also sends it to the command, or to its group if it has its own. */
 void reaper_forward_signal(struct reaper *rp, int sig);
+/* Whether a terminal has sent it, and so also to a command in our group. */
+bool reaper_group_has_signal(const siginfo_t *info);
 
 /* SIGTTIN or SIGTTOU, if any process in the command's own group has been denied
  * the terminal since the last call; else 0. */

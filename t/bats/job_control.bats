@@ -23,6 +23,12 @@ same_as() {
 @test "kv-lock: a command that catches SIGTTIN, and kill %1" {
 	same_as 'flock file' 'kv-lock --ttl 100 name' key ^C top kill
 }
+@test "kv-lock: a prompt that any signal ends, and a status after ^C" {
+	same_as 'flock file' 'kv-lock --ttl 100 name' key password caught
+}
+@test "kv-lock --foreground" {
+	same_as 'flock file' 'kv-lock --foreground --ttl 100 name' all key answer password ^C caught ^Z kill
+}
 @test "kv-lock: a wrapper that ignores SIGTTIN" {
 	same_as 'flock file timeout --foreground 99' 'kv-lock --ttl 100 name timeout --foreground 99' key answer
 }
@@ -97,9 +103,28 @@ like_flock() {
 
 @test "a command learns of a new window size while a pager has the terminal" {
 	echo 'trap "echo resized; exit" WINCH; echo; while :; do sleep 0.01; done' >job
-	echo ': >paging; read -r _; stty rows 30 </dev/tty; cat' >pager
+	printf '#!/bin/sh\n: >paging; read -r _; stty rows 30 </dev/tty; cat\n' >less
+	chmod +x less
 	like_flock 0 resized x sh -c 'rm -f paging
-		{ until [ -e paging ]; do :; done; exec $lock sh job; } | sh pager'
+		{ until [ -e paging ]; do :; done; exec $lock sh job; } | ./less'
+}
+
+@test "^C reaches the script, whatever the command makes of it" {
+	echo 'trap "exit $1" INT; echo ready ready; read -r _' >job
+	like_flock 3 cancelled $'\3' bash -c 'trap "echo cancelled; exit 3" INT; $lock sh job 0; exit 0'
+	run -0 env --default-signal "$tests/terminal" 24 80 ready $'\3' kv-lock name sh job 0 3>&-
+}
+
+@test "a suspended command gets SIGTERM when its lease ends, and kv-lock says why" {
+	mkfifo ended
+	echo 'trap "echo terminated >ended; exit" TERM; echo ready ready; read -r _' >job
+	for option in '' --foreground; do
+		run -0 env --default-signal HISTFILE= "$tests/terminal" 24 80 ready $'\32' bash --norc -ic \
+			"kv-lock $option --ttl 3 name sh job; cat ended; wait -f %1; echo status \$?" 3>&-
+		assert_output --partial terminated
+		assert_output --partial 'terminating the command, which was suspended'
+		assert_output --partial 'status 75'
+	done
 }
 
 @test "a command and its pager can both set the terminal's modes" {

@@ -173,7 +173,8 @@ occupy() {
 		# shellcheck disable=SC2086 # none, or several
 		kill -STOP -- $holder ${others/group/$group}
 		run -0 kv-lock -w 60 a flock -n work true
-		ended 137 $holder
+		# A suspended command is terminated, and kv-lock continued.
+		ended "$([[ $others == *group ]] && echo 75 || echo 137)" $holder
 		kill -CONT "$guard" || true
 	done
 }

@@ -170,19 +170,6 @@ int holder_check_options(struct holder *h)
 
 /* ---- running ---- */
 
-/* Ends as the command did, which the terminal has interrupted: the shell that
- * runs us would have got the same signal. */
-static void die_of(int sig)
-{
-	sigset_t set;
-
-	signal(sig, SIG_DFL);
-	sigemptyset(&set);
-	sigaddset(&set, sig);
-	kill(0, sig);
-	sigprocmask(SIG_UNBLOCK, &set, NULL);
-}
-
 static void report_wait(void)
 {
 	fprintf(stderr, "%s: waiting: %s\n", program_invocation_short_name,
@@ -274,7 +261,8 @@ static int run(void *arg)
 {
 	struct holder *h = arg;
 	struct client_lock *lock = &h->lock;
-	struct command command = {.argv = h->argv, .input = -1};
+	struct command command = {
+		.argv = h->argv, .input = -1, .in_our_group = h->foreground};
 	struct guard guard;
 	struct buf holder = {0};
 	static kv *db; /* it outlives this call if the lock is lost */
@@ -312,9 +300,13 @@ static int run(void *arg)
 	buf_release(&holder);
 	buf_release(&h->queue.key);
 	buf_release(&h->queue.value);
+	/* As with flock and xargs, ^C reaches the script around us. A shell
+	 * ends that only if we die of the signal. */
 	if (command.signal != 0)
-		die_of(command.signal);
-	if (status == 128 + command.asked)
+		kill(0, command.signal);
+	if (command.signal != 0 && (status != 0 || lock->queue != NULL))
+		terminal_die_of(command.signal);
+	if (status == 128 + command.asked || (command.is_typed && status != 0))
 		terminal_die_of(command.asked);
 	return status;
 }

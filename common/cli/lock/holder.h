@@ -20,7 +20,7 @@ struct holder {
 	uint64_t backoff_ms, backoff_max_ms; /* of a worker; 0: the default */
 	bool quiet; /* do not report that the lock is held */
 	bool no_wait;
-	bool keeps_env;
+	bool keeps_env, foreground;
 	bool has_worker_option;
 };
 

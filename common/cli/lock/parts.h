@@ -19,7 +19,7 @@
 struct board {
 	_Atomic pid_t group; /* that the guard has to end first, or GUARD_... */
 	_Atomic int error;   /* errno: why the command could not be run */
-	_Atomic uint64_t kill_ms; /* the deadline for the reaper */
+	_Atomic uint64_t term_ms, kill_ms; /* the deadlines for the reaper */
 	_Atomic uint64_t hold_ms; /* when --hold ends; 0: there is none */
 };
 
@@ -55,15 +55,17 @@ void guard_until(const struct guard *guard, uint64_t when_ms);
 
 struct command {
 	char **argv;
-	int input;	  /* what it reads; -1: standard input */
-	int drain_signal; /* is not forwarded; 0: none */
-	bool background;  /* it does not get the terminal */
+	int input;	   /* what it reads; -1: standard input */
+	int drain_signal;  /* is not forwarded; 0: none */
+	bool background;   /* it does not get the terminal */
+	bool in_our_group; /* --foreground */
 	/* How it ended: */
 	bool never_ran;
-	bool lost;   /* it was ended because the lock may be another's */
-	int signal;  /* that ended it, if the terminal sent it; else 0 */
-	int asked;   /* the last one handed on that is to end programs; or 0 */
-	bool silent; /* no server answers: the guard gives back the lock */
+	bool lost;  /* it was ended because the lock may be another's */
+	int signal; /* that the terminal sent to its group, not ours; or 0 */
+	int asked;  /* the last one handed on that is to end programs; or 0 */
+	bool is_typed; /* that one came from the terminal */
+	bool silent;   /* no server answers: the guard gives back the lock */
 };
 
 /* The signals that kv-lock forwards, and SIGCHLD. */

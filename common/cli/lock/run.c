@@ -1,10 +1,10 @@
 /*
  * run.c - the command that runs while the lock is held.
  *
- * It runs below a reaper (cli/reaper.h), in its own process group, and shares
- * the terminal (terminal.h). One thread renews the lease, since a server
- * may be slow to answer. The main thread waits for the reaper, a signal to
- * forward, or the time when the command has to end.
+ * It runs below a reaper (cli/reaper.h): in our process group, or in its own,
+ * which shares the terminal (terminal.h). One thread renews the lease, since a
+ * server may be slow to answer. The main thread waits for the reaper, a signal
+ * to forward, or the time when the command has to end.
  *
  * While the command is stopped, the lock is not renewed: it would keep others
  * waiting for ever.
@@ -65,6 +65,7 @@ struct run {
 static void set_deadlines(const struct guard *guard, uint64_t from_ms,
 			  uint64_t ttl_ms)
 {
+	guard->board->term_ms = from_ms + ttl_ms / 3 * 2;
 	guard->board->kill_ms = from_ms + ttl_ms / 10 * 9;
 	guard_until(guard, from_ms + ttl_ms);
 }
@@ -208,9 +209,10 @@ static int start(struct run *run)
 		.name = run->command->argv[0],
 		.exec = become,
 		.arg = run,
-		.own_group = true,
+		.own_group = !run->command->in_our_group,
 		.on_terminal = run->terminal.fd >= 0,
 		.deadline_ms = &run->guard->board->kill_ms,
+		.stopped_until_ms = &run->guard->board->term_ms,
 	};
 
 	return reaper_start(&run->reaper, &command);
@@ -233,7 +235,7 @@ static enum reaper_event poll_command(struct run *run)
 				    "a job has stopped: it cannot use the "
 				    "terminal with -P or --progress");
 	}
-	if (event == REAPER_IDLE)
+	if (event == REAPER_IDLE && !run->reaper.overslept)
 		terminal_on_denial(&run->terminal, run->reaper.command,
 				   reaper_take_denial(&run->reaper));
 	return event;
@@ -244,9 +246,10 @@ static void report_loss(struct run *run, bool lost)
 	char text[KEY_TEXT_MAX];
 
 	run->told = true;
-	fprintf(stderr, "%s: the lock '%s' %s: terminating the command\n",
+	fprintf(stderr, "%s: the lock '%s' %s: terminating the command%s\n",
 		program_invocation_short_name, key_text(run->lock->name, text),
-		lost ? "was lost" : "could not be renewed in time");
+		lost ? "was lost" : "could not be renewed in time",
+		run->reaper.overslept ? ", which was suspended" : "");
 }
 
 /* The lock went with its store; see cluster/placeholder.h. */
@@ -278,7 +281,8 @@ static uint64_t mind_time(struct run *run)
 	bool lost = (n != NULL && n->lost) || is_discarded(run);
 	uint64_t now = lock_clock_ms();
 	uint64_t from = n != NULL ? n->from_ms : lock->from_ms;
-	uint64_t term = lost ? 0 : from + lock->ttl_ms / 3 * 2;
+	uint64_t term =
+		lost || run->reaper.overslept ? 0 : run->guard->board->term_ms;
 	uint64_t end = lost ? 0 : run->guard->board->kill_ms;
 	uint64_t third = from + lock->ttl_ms / 3;
 
@@ -321,7 +325,12 @@ static bool await(struct run *run, const sigset_t *set)
 		    terminal_on_signal(&run->terminal, run->guard->board->group,
 				       &info))
 			continue;
-		reaper_forward_signal(&run->reaper, sig);
+		if (run->command->in_our_group &&
+		    reaper_group_has_signal(&info))
+			reaper_note_signal(&run->reaper, sig);
+		else
+			reaper_forward_signal(&run->reaper, sig);
+		run->command->is_typed = info.si_code == SI_KERNEL;
 		if (sig == SIGUSR1 || sig == SIGUSR2)
 			continue;
 		run->command->asked = sig;
@@ -329,7 +338,7 @@ static bool await(struct run *run, const sigset_t *set)
 			reaper_forward_signal(&run->reaper, SIGCONT);
 		run->terminal.is_held = false;
 	}
-	if (run->reaper.expired && !run->told)
+	if ((run->reaper.expired || run->reaper.overslept) && !run->told)
 		report_loss(run, false);
 	if (!run->told && is_discarded(run))
 		report_loss(run, true);
@@ -345,9 +354,8 @@ static int status_of(const struct run *run)
 		return STATUS_LOST;
 	if (run->terminal.is_lent && (sig == SIGINT || sig == SIGQUIT))
 		run->command->signal = sig;
-	else if (run->lock->queue != NULL &&
-		 run->reaper.typed != run->command->drain_signal)
-		run->command->signal = run->reaper.typed; /* as xargs ends */
+	else if (run->reaper.typed != run->command->drain_signal)
+		run->command->signal = run->reaper.typed;
 	return sig != 0 ? 128 + sig : WEXITSTATUS(run->reaper.status);
 }
 
@@ -400,7 +408,10 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 
 	run_signals(&set);
 	terminal_begin(&run.terminal,
-		       command->background ? -1 : terminal_find(), &set);
+		       command->background || command->in_our_group
+			       ? -1
+			       : terminal_find(),
+		       &set);
 	if (command->drain_signal != 0)
 		sigdelset(&set, command->drain_signal);
 	pthread_sigmask(SIG_BLOCK, &set, &run.mask);

@@ -39,45 +39,24 @@ static bool is_ignored(int sig)
 	       action.sa_handler == SIG_IGN;
 }
 
-/* They never read the terminal. */
-static bool has_only_filters(void)
+/* A pager cannot wait for the terminal: a script around it would stop too. */
+static bool is_paged(void)
 {
-	static const char *const filters[] = {
-		"awk",	  "base64", "bzip2",	 "cat",	   "column",
-		"cut",	  "dd",	    "grep",	 "gzip",   "head",
-		"jq",	  "kv-get", "kv-reaper", "kv-set", "logger",
-		"md5sum", "od",	    "paste",	 "sed",	   "sha256sum",
-		"sort",	  "tail",   "tar",	 "tee",	   "tr",
-		"ts",	  "uniq",   "wc",	 "xxd",	   "xz",
-		"zstd",	  NULL};
-	static enum job_members members = JOB_STARTING;
+	static const char *const pagers[] = {"less",  "more", "most",
+					     "pager", "fzf",  "fzy",
+					     "peco",  "sk",   NULL};
 	uint64_t end = clock_monotonic_ms() + JOB_START_MS;
-
-	while (members == JOB_STARTING) {
-		members = clock_monotonic_ms() < end
-				  ? process_job_members(filters)
-				  : JOB_OTHERS;
-		if (members == JOB_STARTING)
-			usleep(1000);
-	}
-	return members == JOB_ONLY_NAMED;
-}
-
-static bool has_neighbours(void)
-{
 	struct stat st;
+	int fd = STDOUT_FILENO, found;
 
-	/* A script's "&" ignores SIGINT, and reads from /dev/null. */
-	if (getpgrp() != getpid() &&
-	    (is_ignored(SIGINT) ||
-	     (fstat(STDIN_FILENO, &st) == 0 && S_ISCHR(st.st_mode) &&
-	      !isatty(STDIN_FILENO))))
-		return true;
-	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		if (fstat(fd, &st) == 0 &&
-		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
-			return !has_only_filters();
-	return false;
+	while (fstat(fd, &st) != 0 ||
+	       !(S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
+		if (++fd > STDERR_FILENO)
+			return false;
+	while ((found = process_group_has(pagers)) < 0 &&
+	       clock_monotonic_ms() < end)
+		usleep(1000);
+	return found > 0;
 }
 
 static bool is_foreground(const struct terminal *t)
@@ -95,9 +74,11 @@ void terminal_begin(struct terminal *t, int fd, sigset_t *set)
 	*t = (struct terminal){.fd = fd};
 	if (fd < 0)
 		return;
-	/* In "$(...)", an interactive shell has commands ignore SIGTTIN. They
-	 * would get an error instead of the terminal. */
-	t->is_shared = !is_ignored(SIGTTIN) && has_neighbours();
+	/* A script that goes on after "&" has its command ignore SIGINT. In
+	 * "$(...)", that command would get an error instead of the terminal. */
+	t->is_shared = (getpgrp() != getpid() && is_ignored(SIGINT) &&
+			!is_ignored(SIGTTIN)) ||
+		       is_paged();
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
 	sigaddset(set, SIGTTIN);
@@ -213,19 +194,14 @@ bool terminal_on_signal(struct terminal *t, pid_t command,
 	return true;
 }
 
-static bool is_key(int sig)
-{
-	return sig == SIGINT || sig == SIGQUIT;
-}
-
 bool terminal_is_ignored(const siginfo_t *info)
 {
-	return is_key(info->si_signo) && info->si_code == SI_KERNEL &&
+	return terminal_is_key(info->si_signo) && info->si_code == SI_KERNEL &&
 	       is_ignored(info->si_signo);
 }
 
 void terminal_die_of(int sig)
 {
-	if (is_key(sig) && terminal_find() >= 0)
+	if (terminal_is_key(sig) && terminal_find() >= 0)
 		(void)reaper_exit_status(W_EXITCODE(0, sig));
 }

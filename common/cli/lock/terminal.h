@@ -1,13 +1,13 @@
 /*
  * terminal.h - job control for a command in its own process group.
  *
- * Only one group can have the terminal, and ours may include a pager or a
- * script that goes on. Then the command gets the terminal only when it is
- * stopped for using it, and returns it when one of them is. Stops pass from
- * either group to the other, so that the shell sees one job.
+ * Only one group can have the terminal. The command has it from the start,
+ * because some programs fail when they get SIGTTOU. After that it goes to the
+ * group that is stopped for using it. Stops pass from either group to the
+ * other, so that the shell sees one job.
  *
- * Otherwise it has the terminal from the start, because some programs fail when
- * they get SIGTTOU.
+ * Our group keeps it at first if it has a known pager, or a script that goes
+ * on.
  */
 #ifndef CLI_LOCK_TERMINAL_H
 #define CLI_LOCK_TERMINAL_H
@@ -44,6 +44,11 @@ void terminal_on_denial(struct terminal *t, pid_t command, int sig);
 /* We have received a signal. False: it is for the caller to forward. */
 bool terminal_on_signal(struct terminal *t, pid_t command,
 			const siginfo_t *info);
+
+static inline bool terminal_is_key(int sig)
+{
+	return sig == SIGINT || sig == SIGQUIT;
+}
 
 /* Whether it is a ^C or ^\ that we were started to ignore, as after "&". */
 bool terminal_is_ignored(const siginfo_t *info);
