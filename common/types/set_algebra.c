@@ -115,7 +115,7 @@ static double aggregate(enum aggregate how, double total, double score)
 
 struct table {
 	struct txn *txn;
-	struct members members;
+	struct scores members;
 	uint32_t *slots; /* place in the list + 1; 0: free */
 	size_t nslots;
 	enum aggregate aggregate;
@@ -191,7 +191,7 @@ static bool table_remove(void *arg, struct scored e)
 
 /* ---- union and difference ---- */
 
-static struct members unite(struct txn *t, const struct combination *how)
+static struct scores unite(struct txn *t, const struct combination *how)
 {
 	struct table table;
 	uint64_t total = 0;
@@ -199,7 +199,7 @@ static struct members unite(struct txn *t, const struct combination *how)
 	for (size_t i = 0; i < how->n; i++)
 		total += how->operands[i].count;
 	if (!table_init(&table, t, total))
-		return (struct members){0};
+		return (struct scores){0};
 	table.aggregate = how->aggregate;
 	for (size_t i = 0; i < how->n; i++) {
 		table.weight = how->operands[i].weight;
@@ -229,20 +229,20 @@ static void remove_operand(struct table *table, const struct operand *o)
 	}
 }
 
-static struct members subtract(struct txn *t, const struct combination *how)
+static struct scores subtract(struct txn *t, const struct combination *how)
 {
 	struct table table;
 	size_t kept = 0;
 
 	if (!table_init(&table, t, how->operands[0].count))
-		return (struct members){0};
+		return (struct scores){0};
 	walk(t, &how->operands[0], table_add, &table);
 	for (size_t i = 1; i < how->n && table.removed < table.members.n; i++)
 		remove_operand(&table, &how->operands[i]);
 	for (size_t i = 0; i < table.members.n; i++)
 		if (!isnan(table.members.list[i].score))
 			table.members.list[kept++] = table.members.list[i];
-	return (struct members){table.members.list, kept};
+	return (struct scores){table.members.list, kept};
 }
 
 /* ---- intersection ---- */
@@ -250,7 +250,7 @@ static struct members subtract(struct txn *t, const struct combination *how)
 struct intersection {
 	struct txn *txn;
 	const struct combination *how;
-	struct members members;
+	struct scores members;
 	size_t confirmed; /* the members before this place are in all operands
 			   */
 };
@@ -293,7 +293,7 @@ static bool add_candidate(void *arg, struct scored e)
 	return x->members.n - x->confirmed < INTERSECTION_BATCH;
 }
 
-static struct members intersect(struct txn *t, const struct combination *how)
+static struct scores intersect(struct txn *t, const struct combination *how)
 {
 	struct intersection x = {.txn = t, .how = how};
 	struct walk w = {
@@ -312,7 +312,7 @@ static struct members intersect(struct txn *t, const struct combination *how)
 	return x.members;
 }
 
-struct members set_combine(struct txn *t, const struct combination *how)
+struct scores set_combine(struct txn *t, const struct combination *how)
 {
 	if (how->operation == SET_DIFFERENCE)
 		return subtract(t, how);
@@ -323,7 +323,7 @@ struct members set_combine(struct txn *t, const struct combination *how)
 /* ---- results ---- */
 
 bool members_store(struct txn *t, struct slice key, enum value_type type,
-		   struct members m)
+		   struct scores m)
 {
 	struct collection c;
 

@@ -34,11 +34,11 @@ struct combination {
 
 /* A union visits all members, an intersection those of the smallest operand,
  * and a difference those of the first, and at most as many of each other. */
-struct members set_combine(struct txn *t, const struct combination *how);
+struct scores set_combine(struct txn *t, const struct combination *how);
 
 /* Replaces the key's value by a set or a sorted set, and may reorder the
  * members. False: txn.failed. */
 bool members_store(struct txn *t, struct slice key, enum value_type type,
-		   struct members m);
+		   struct scores m);
 
 #endif

@@ -186,7 +186,7 @@ bool zset_delete(struct collection *z, struct slice member)
 	return true;
 }
 
-void zset_delete_members(struct collection *z, struct members m)
+void zset_delete_members(struct collection *z, struct scores m)
 {
 	if (m.n != 0 && m.n == z->count) {
 		collection_clear(z);
@@ -223,13 +223,13 @@ static int compare_scored(const void *left, const void *right, void *txn)
 	return slice_cmp(a->member, b->member);
 }
 
-void members_sort(struct txn *t, struct members m)
+void members_sort(struct txn *t, struct scores m)
 {
 	if (m.n != 0)
 		qsort_r(m.list, m.n, sizeof(*m.list), compare_scored, t);
 }
 
-static void add_new(struct collection *z, struct members m)
+static void add_new(struct collection *z, struct scores m)
 {
 	for (size_t i = 0; i < m.n && z->txn->failed == 0; i++)
 		zset_update(z, m.list[i], NULL);
@@ -240,7 +240,7 @@ static uint64_t encode_score(double score)
 	return htobe64(ordinal_of(score));
 }
 
-void zset_fill(struct collection *z, struct members m)
+void zset_fill(struct collection *z, struct scores m)
 {
 	if (m.n <= PACKED_ENTRIES) {
 		add_new(z, m);
@@ -263,7 +263,7 @@ void zset_fill(struct collection *z, struct members m)
 
 struct order_copy {
 	struct collection *to;
-	struct members members;
+	struct scores members;
 	size_t capacity;
 };
 
@@ -431,11 +431,11 @@ static bool read_entry(void *arg, struct slice name, struct slice value)
 	return --r->left != 0;
 }
 
-struct members zset_range_read(struct collection *z, const struct zset_range *r)
+struct scores zset_range_read(struct collection *z, const struct zset_range *r)
 {
 	struct entries which = zset_range_entries(r);
 	struct reading reading = {z->txn, NULL, r->count};
-	struct members m = {0};
+	struct scores m = {0};
 
 	if (r->count == 0 || z->txn->failed != 0)
 		return m;
@@ -453,8 +453,8 @@ struct members zset_range_read(struct collection *z, const struct zset_range *r)
 	return m;
 }
 
-static struct members read_ranks(struct collection *z, uint64_t first,
-				 uint64_t count)
+static struct scores read_ranks(struct collection *z, uint64_t first,
+				uint64_t count)
 {
 	struct zset_range r;
 
@@ -468,7 +468,7 @@ static struct members read_ranks(struct collection *z, uint64_t first,
 static void keep_others(struct collection *z, const struct zset_range *r)
 {
 	struct entries before = zset_entries();
-	struct members low, high;
+	struct scores low, high;
 
 	before.to = name_slice(&r->from);
 	low = read_ranks(z, 0,

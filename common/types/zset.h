@@ -25,17 +25,17 @@
 #define ZSET_MEMBER_ORDERED 1024u
 #define ZSET_NAME_MAX (1u + 8u + ZSET_MEMBER_ORDERED + 16u)
 
-struct members {
+struct scores {
 	struct scored *list;
 	size_t n;
 };
 
 /* By score, then by member. */
-void members_sort(struct txn *t, struct members m);
+void members_sort(struct txn *t, struct scores m);
 
 /* Adds the members to an empty sorted set, and may reorder them; see
  * collection_fill(). */
-void zset_fill(struct collection *z, struct members m);
+void zset_fill(struct collection *z, struct scores m);
 
 /* collection_fill_from() for all entries of a sorted set. */
 void zset_copy(struct collection *to, struct collection *from);
@@ -52,7 +52,7 @@ void zset_update(struct collection *z, struct scored e, const double *old);
 bool zset_delete(struct collection *z, struct slice member);
 
 /* Deletes distinct members that were read with their scores. */
-void zset_delete_members(struct collection *z, struct members m);
+void zset_delete_members(struct collection *z, struct scores m);
 
 /* The number of members before this one; false: it is absent. */
 bool zset_rank(struct collection *z, struct slice member, uint64_t *rank);
@@ -109,8 +109,7 @@ void zset_range_limit(struct collection *z, struct zset_range *r,
 struct entries zset_range_entries(const struct zset_range *r);
 
 /* In the transaction's memory. Empty if it fails. */
-struct members zset_range_read(struct collection *z,
-			       const struct zset_range *r);
+struct scores zset_range_read(struct collection *z, const struct zset_range *r);
 
 /* The range is not reversed. Visits its members or the others, whichever are
  * fewer. */

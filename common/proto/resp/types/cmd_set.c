@@ -168,7 +168,7 @@ static void cmd_sscan(struct call *c)
 }
 
 /* False: the call has failed. */
-static bool write_members(struct call *c, struct members m)
+static bool write_members(struct call *c, struct scores m)
 {
 	struct integers found;
 
@@ -216,7 +216,7 @@ static void pop_one(struct call *c, struct collection *set)
 
 struct picks {
 	struct txn *txn;
-	struct members members;
+	struct scores members;
 };
 
 static bool keep_pick(void *arg, struct slice member, struct slice value)
@@ -273,7 +273,7 @@ static void combine(struct call *c, enum set_operation operation, bool stores)
 {
 	size_t first = stores ? 2 : 1;
 	struct combination how = {.operation = operation, .n = c->argc - first};
-	struct members result;
+	struct scores result;
 
 	if (!call_operands(c, first, TYPE_SET, &how))
 		return;

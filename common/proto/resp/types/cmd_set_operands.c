@@ -59,7 +59,7 @@ bool call_operands(struct call *c, size_t first, enum value_type type,
 	return true;
 }
 
-void call_store_members(struct call *c, enum value_type type, struct members m)
+void call_store_members(struct call *c, enum value_type type, struct scores m)
 {
 	bool existed = call_key_existed(c, c->argv[1]);
 

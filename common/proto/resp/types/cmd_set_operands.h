@@ -23,7 +23,7 @@ bool call_operands(struct call *c, size_t first, enum value_type type,
 		   struct combination *how);
 
 /* Stores the members under word 1 and replies with their number. */
-void call_store_members(struct call *c, enum value_type type, struct members m);
+void call_store_members(struct call *c, enum value_type type, struct scores m);
 
 /* Before a command reads a source. The rights of a call follow from its first
  * key, which for the STORE forms is only written. */

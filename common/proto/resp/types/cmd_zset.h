@@ -21,7 +21,7 @@ enum scored_form {
 enum scored_form scored_form_of(const struct call *c, bool with_scores);
 
 /* Appends the array. False: it is too large, and the call has failed. */
-bool scored_reply(struct call *c, struct members m, enum scored_form form);
+bool scored_reply(struct call *c, struct scores m, enum scored_form form);
 
 command_fn cmd_zrange, cmd_zrevrange, cmd_zrangebyscore, cmd_zrevrangebyscore,
 	cmd_zrangebylex, cmd_zrevrangebylex, cmd_zrangestore;

@@ -93,7 +93,7 @@ static void combine(struct call *c, enum set_operation operation,
 				  .scores = outcome != OUTCOME_COUNT};
 	size_t first = outcome == OUTCOME_STORE ? 3 : 2;
 	bool with_scores = false;
-	struct members result;
+	struct scores result;
 
 	if (!parse_numkeys(c, first - 1, &how.n) ||
 	    !call_operands(c, first, TYPE_ZSET, &how) ||

@@ -7,7 +7,7 @@
 #include "proto/resp/types/cmd_set_operands.h"
 #include "proto/resp/types/cmd_zset.h"
 
-static struct members peek(struct collection *z, bool highest, uint64_t count)
+static struct scores peek(struct collection *z, bool highest, uint64_t count)
 {
 	struct zset_range range;
 
@@ -18,7 +18,7 @@ static struct members peek(struct collection *z, bool highest, uint64_t count)
 }
 
 static void take(struct call *c, struct collection *z, bool highest,
-		 struct members m)
+		 struct scores m)
 {
 	zset_delete_members(z, m);
 	(void)call_save(c, z, highest ? "zpopmax" : "zpopmin");
@@ -27,7 +27,7 @@ static void take(struct call *c, struct collection *z, bool highest,
 static void pop(struct call *c, bool highest)
 {
 	struct collection z;
-	struct members m;
+	struct scores m;
 	uint64_t count = 1;
 
 	if (c->argc > 3) {
@@ -74,7 +74,7 @@ static void blocking_pop(struct call *c, bool highest)
 {
 	struct call_wait keys = {.keys = c->argv + 1, .nkeys = c->argc - 2};
 	struct collection z;
-	struct members m;
+	struct scores m;
 
 	if (!call_timeout(c, c->argc - 1, &keys.timeout_ms) ||
 	    !open_first(c, keys, &z))
@@ -126,7 +126,7 @@ static void pop_first(struct call *c, bool blocks)
 	size_t first = blocks ? 3 : 2;
 	struct call_wait keys = {.keys = c->argv + first};
 	struct collection z;
-	struct members m;
+	struct scores m;
 	uint64_t numkeys, count;
 	bool highest;
 

@@ -30,7 +30,7 @@ static void write_scored(struct buf *out, struct scored e,
 		resp_double(out, e.score, resp3);
 }
 
-bool scored_reply(struct call *c, struct members m, enum scored_form form)
+bool scored_reply(struct call *c, struct scores m, enum scored_form form)
 {
 	write_header(c->out, m.n, form);
 	for (size_t i = 0; i < m.n && elements_have_room(c); i++)
