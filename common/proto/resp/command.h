@@ -295,11 +295,6 @@ bool call_timeout(struct call *c, size_t i, uint64_t *timeout_ms);
 /* The word equals `text` (lower case), whatever its case. */
 bool word_is(struct slice word, const char *text);
 
-static inline struct slice call_word(const struct call *c, size_t i)
-{
-	return c->argv[i];
-}
-
 static inline void call_null(struct call *c)
 {
 	resp_null(c->out, c->resp3);
