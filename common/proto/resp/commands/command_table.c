@@ -140,6 +140,9 @@ static const struct command function_commands[] = {
 
 static const struct command memory_commands[] = {
 	HELP("memory|help", 0, GROUP_SERVER, "4.0.0"),
+	KEYLESS("memory|purge", call_ok, 2, CMD_LOCAL, GROUP_SERVER, "4.0.0",
+		"request_policy:all_shards response_policy:all_succeeded",
+		"Release unused memory", "has no effect"),
 	COMMAND("memory|usage", cmd_memory_usage, -3, CMD_READ, 2, 2, 1, KEY_RO,
 		GROUP_SERVER, "4.0.0", "",
 		"Return the size of a key and its value in bytes",
@@ -288,7 +291,7 @@ static const struct command core_commands[] = {
 		"7.0.0", "",
 		"Return the longest common subsequence of two values", NULL),
 	CONTAINER("memory", -2, GROUP_SERVER, "4.0.0", "Report memory use",
-		  memory_commands, "doctor malloc-stats purge stats"),
+		  memory_commands, "doctor malloc-stats stats"),
 	COMMAND("mget", cmd_mget, -2, CMD_READ | CMD_FAST, 1, -1, 1, RO_ACCESS,
 		GROUP_STRING, "1.0.0", "request_policy:multi_shard",
 		"Return the values of several keys", NULL),
@@ -380,6 +383,9 @@ static const struct command core_commands[] = {
 		GROUP_SERVER, "2.8.12", "",
 		"Return this node's role and its leader or followers",
 		"a replica's state is connect, sync or connected"),
+	KEYLESS("save", call_ok, 1, CMD_ADMIN | CMD_NOSCRIPT | CMD_LOCAL,
+		GROUP_SERVER, "1.0.0", "", "Confirm that the data is on disk",
+		"writes no RDB file: acknowledged writes are already durable"),
 	KEYLESS("scan", cmd_scan, -2, CMD_READ | CMD_KEYSPACE, GROUP_GENERIC,
 		"2.8.0",
 		"nondeterministic_output request_policy:special "
@@ -508,7 +514,7 @@ const struct absent_group absent_groups[] = {
 	{"scripting", "fcall fcall_ro"},
 	{"server",
 	 "acl bgrewriteaof bgsave debug failover lastsave latency lolwut "
-	 "module monitor psync replconf replicaof restore-asking save "
+	 "module monitor psync replconf replicaof restore-asking "
 	 "shutdown slaveof swapdb sync"},
 	{NULL, NULL},
 };

@@ -6,7 +6,7 @@
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 #include "txn/pace.h"
-#include "types/map.h"
+#include "types/zset.h"
 
 #include <bsd/stdlib.h>
 #include <sys/param.h>
@@ -101,7 +101,7 @@ struct page {
 	struct call *call;
 	const struct map_reply *how;
 	const struct scan_options *options;
-	size_t count;
+	size_t count, ordered; /* words written; members seen in score order */
 };
 
 static bool add_to_page(void *arg, struct slice member, struct slice value)
@@ -119,12 +119,24 @@ static bool add_to_page(void *arg, struct slice member, struct slice value)
 	return out->len - p->call->mark < REQUEST_PAGE_MAX;
 }
 
+/* Stops at a long member, since a set of those might not fit in one page. */
+static bool add_in_order(void *arg, struct slice name, struct slice value)
+{
+	struct slice member = zset_decode(name, value).member;
+
+	if (member.len > ZSET_MEMBER_ORDERED)
+		return false;
+	((struct page *)arg)->ordered++;
+	return add_to_page(arg, member, slice_of(name.data + 1, 8));
+}
+
 void elements_scan(struct call *c, enum value_type type,
 		   const struct map_reply *how)
 {
 	static const struct map_reply names_only;
 	struct scan_options o = {0};
-	struct page p = {c, how, &o, 0};
+	struct page p = {c, how, &o, 0, 0};
+	struct entries order = zset_entries();
 	struct buf head = {0};
 	struct collection coll;
 	char digits[DIGITS_MAX];
@@ -136,8 +148,15 @@ void elements_scan(struct call *c, enum value_type type,
 		return;
 	if (o.no_values)
 		p.how = &names_only;
-	cursor = map_scan(&coll, cursor, MIN(o.count, PROGRESS_TURN),
-			  p.how->value != NULL, add_to_page, &p);
+	/* Up to Redis's zset-max-listpack-entries, a scan has one page. */
+	if (type == TYPE_ZSET && cursor == 0 && coll.count <= 128)
+		collection_scan(&coll, &order, add_in_order, &p);
+	if (p.ordered == 0 || p.ordered != coll.count) {
+		c->out->len = c->mark;
+		p.count = 0;
+		cursor = map_scan(&coll, cursor, MIN(o.count, PROGRESS_TURN),
+				  p.how->value != NULL, add_to_page, &p);
+	}
 	resp_array(&head, 2);
 	resp_bulk(&head, u64_digits(cursor, digits));
 	resp_array(&head, p.count);
