@@ -125,9 +125,12 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 }
 
 @test "kv-env(1): the options for protected names allow them" {
-	printf 'app:%s\tC\n' lang git_dir | kv-set --bulk
+	printf 'app:%s\tC\n' lang git_author_name | kv-set --bulk
 	run -65 kv-env -p app: true
-	follow kv-env.1 '--allow LANG' 's/.*/kv-env -p app: & printenv GIT_DIR/'
+	follow kv-env.1 '--allow LANG' 's/.*/kv-env -p app: & printenv GIT_AUTHOR_NAME/'
+	kv-set app:git_ssh_command false
+	run -65 follow kv-env.1 '--allow LANG' 's/.*/kv-env -p app: & true/'
+	assert_output --partial GIT_SSH_COMMAND
 }
 
 @test "kv-formats(5): a pipeline keeps a mirror" {
