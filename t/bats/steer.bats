@@ -230,6 +230,26 @@ finish_repair() {
 	done
 }
 
+is_reported() {
+	send_lines "$(kv_address "$1")" '{"op":"info"}' | jq -e '.info.repair == null'
+}
+
+@test "a repair that outlived its leader is reported, so the next one erases" {
+	start_local_cluster --nodes 5
+	node=$(kv_follower)
+	lead=$(kv_leader)
+	kv-cluster down "$node" --pause
+	kv-cluster repair "$node" 3>&- &
+	repair=$!
+	await_members "$(kv_address "$lead")" "$node=[^ ]*/learner"
+	kv-set committed yes
+	kv-cluster down "$lead"
+	kv-cluster up "$node"
+	reap "$repair"
+	eventually is_reported "$node" >/dev/null
+	kv-cluster up "$lead"
+}
+
 # bats test_tags=quick
 @test "a node that was killed a moment ago is started again" {
 	start_local_cluster

@@ -95,6 +95,21 @@ static void a_transfer_goes_on_while_clients_write(void)
 	finish();
 }
 
+/* kv-cluster waits only while this figure grows. */
+static void a_node_reports_how_much_of_a_snapshot_has_arrived(void)
+{
+	unsigned away = begin_lagging();
+
+	CHECK_INT(sim_start(net, away), 0);
+	while (strtoull(info(away, "incoming_bytes"), NULL, 10) < VALUE_BYTES) {
+		CHECK(!has_installed(net, &away));
+		sim_run_ms(net, 1);
+	}
+	CHECK(sim_run_until(net, has_installed, &away, 5000));
+	CHECK_STR(info(away, "incoming_bytes"), "0");
+	finish();
+}
+
 static void the_log_after_a_snapshot_is_retained_until_it_is_read(void)
 {
 	unsigned away = begin_lagging();
@@ -175,6 +190,7 @@ static void an_erased_masterless_node_answers_no_stale_read(void)
 }
 
 TEST_MAIN(T(a_transfer_goes_on_while_clients_write),
+	  T(a_node_reports_how_much_of_a_snapshot_has_arrived),
 	  T(the_log_after_a_snapshot_is_retained_until_it_is_read),
 	  T_FULL(nothing_is_retained_for_a_node_that_is_gone),
 	  T(an_erased_raft_node_answers_no_stale_read),

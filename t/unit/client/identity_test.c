@@ -1,0 +1,27 @@
+/*
+ * identity_test.c - whether a survivor lacks the writes of a node.
+ */
+#include "client/identity.h"
+#include "test.h"
+
+#include <bsd/string.h>
+
+static bool is_newer(const char *last_write, const char *survivor)
+{
+	struct cluster_identity left_out = {.node = "n2"}, other = {0};
+
+	strlcpy(left_out.last_write, last_write, sizeof(left_out.last_write));
+	strlcpy(other.survivor, survivor, sizeof(other.survivor));
+	return identity_has_newer_writes(&left_out, &other);
+}
+
+static void writes_are_compared_by_their_numbers(void)
+{
+	CHECK(is_newer("term 1 entry 10", "term 1 entry 9"));
+	CHECK(!is_newer("term 1 entry 9", "term 1 entry 10"));
+	CHECK(!is_newer("term 1 entry 9", "term 1 entry 9"));
+	CHECK(is_newer("term 10 entry 5", "term 9 entry 6"));
+	CHECK(is_newer("version 10240", "version 9216"));
+}
+
+TEST_MAIN(T(writes_are_compared_by_their_numbers))
