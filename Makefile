@@ -663,7 +663,7 @@ deb:
 
 DIST_PREFIX ?= /opt/kv
 DIST = $(BUILD)/kv-$(VERSION)-$(shell uname -m).tar.gz
-DIST_LIB = $(abspath $(DIST_PREFIX))/lib
+DIST_LIB = $(abspath $(DIST_PREFIX))/lib/kv
 
 # Unlike DT_RUNPATH, DT_RPATH also finds the libraries of libraries.
 $(PROGRAMS:%=$(BUILD)/dist/%): $(BUILD)/dist/%: $$(call parts,$$*) \

@@ -45,7 +45,7 @@
 	F(X509_VERIFY_PARAM_set1_host) F(X509_VERIFY_PARAM_set1_ip_asc)        \
 	F(X509_VERIFY_PARAM_set_hostflags) F(X509_get0_notAfter)               \
 	F(X509_verify_cert_error_string) F(X509_cmp) F(X509_check_issued)      \
-	F(OPENSSL_sk_value) F(SHA256)
+	F(X509_get_default_cert_area) F(OPENSSL_sk_value) F(SHA256)
 /* clang-format on */
 
 /* openssl->SSL_new(...) is SSL_new(...). */

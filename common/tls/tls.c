@@ -716,8 +716,18 @@ struct tls *tls_accept(const struct tls_server *server)
 
 /* ---- clients ---- */
 
+/* An OpenSSL from another distribution, as in "make dist", lacks its directory.
+ * The default is then the CA file of Alpine, SUSE or Red Hat. */
 static int trust(const struct openssl *o, SSL_CTX *c, const char *authorities)
 {
+	static const char *const files[] = {
+		"/etc/ssl/certs/ca-certificates.crt", "/etc/ssl/ca-bundle.pem",
+		"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", NULL};
+
+	if (getenv("SSL_CERT_FILE") == NULL && getenv("SSL_CERT_DIR") == NULL &&
+	    access(o->X509_get_default_cert_area(), F_OK) != 0)
+		for (size_t i = 0; authorities == NULL && files[i] != NULL; i++)
+			authorities = access(files[i], R_OK) ? NULL : files[i];
 	o->SSL_CTX_set_verify(c, SSL_VERIFY_PEER, NULL);
 	if (authorities == NULL)
 		return o->SSL_CTX_set_default_verify_paths(c) == 1

@@ -49,6 +49,27 @@ example() {
 	eventually no_cluster_is_left
 }
 
+@test "kv_teardown works after a test has narrowed PATH" {
+	local path=$PATH dir cluster result=0
+
+	kv_setup --mode solo
+	cluster=$KV_CLUSTER
+	kv_setup --directory
+	dir=$KV_DIR
+	PATH=$PWD/tmp kv_teardown || result=$?
+	assert_equal "$result $PATH" "0 $path"
+	[ ! -e "$cluster" ]
+	[ ! -e "$dir" ]
+}
+
+@test "the setting of kv-bats(7) adds to BATS_LIB_PATH" {
+	line=$(sed -n 's/^\.Ql \(export BATS_LIB_PATH.*\) \.$/\1/p' "$tests/../../man/kv-bats.7")
+	run -0 env BATS_LIB_PATH=/mine sh -c "$line; printenv BATS_LIB_PATH"
+	assert_output /usr/local/lib/bats:/mine
+	run -0 env -u BATS_LIB_PATH sh -c "$line; printenv BATS_LIB_PATH"
+	assert_output /usr/local/lib/bats:/usr/lib/bats
+}
+
 @test "kv_setup reports why a cluster does not start" {
 	run -1 kv_setup --mode sideways
 	assert_output --partial "invalid --mode 'sideways'"

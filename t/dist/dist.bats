@@ -4,6 +4,7 @@
 isolated=(unshare --map-root-user --mount --net --pid --fork --kill-child)
 
 setup() {
+	bats_require_minimum_version 1.5.0
 	bats_load_library bats-support
 	bats_load_library bats-assert
 	"${isolated[@]}" --mount-proc true || skip 'cannot create namespaces'
@@ -36,6 +37,51 @@ inside() {
 	done
 	for package in glibc openssl libzstd libcsv cjson jq; do
 		grep "^==== $package " ".$prefix/share/doc/kv/copyright"
+	done
+}
+
+@test "under /usr or /usr/local, it has only files and directories of kv's own" {
+	for place in usr usr/local; do
+		"$BATS_TEST_DIRNAME/../../cmd/install/dist" "${KV_TEST_DIST%/dist/*}" "/$place" other.tar.gz
+		tar -tf other.tar.gz >names
+		grep -x "$place/lib/kv/libc.so.6" names
+		run -1 grep -vE "^$place/((lib|lib/bats|share/doc)/kv/|(bin|share/.*)/(_|lib)?kv[-.][^/]*$)" names
+	done
+}
+
+@test "it has the completions" {
+	bash -n ".$prefix/share/bash-completion/completions/kv-get"
+	grep '^complete -F' ".$prefix/share/bash-completion/completions/kv-get"
+	grep '^#compdef kv-get' ".$prefix/share/zsh/site-functions/_kv-get"
+	grep '^complete -c kv-get' ".$prefix/share/fish/vendor_completions.d/kv-get.fish"
+}
+
+# with_ca FILE [SETTING] - writes over TLS, with the server's CA in that file.
+with_ca() {
+	inside <<-END
+		rm -rf etc/ssl etc/pki prod
+		kv-cluster init -d prod n1=127.0.0.1:7001 >/dev/null 2>&1
+		mkdir -p ${1%/*}
+		cp prod/ca.pem $1
+		kv-serve -b -d s --port 7001 --tls-cert prod/n1/server.pem --tls-key prod/n1/server.key
+		${2-} kv-set -t 5 -a tls:127.0.0.1:7001 colour blue
+	END
+}
+
+@test "it trusts the CAs of Alpine, SUSE and Red Hat" {
+	with_ca /etc/ssl/certs/ca-certificates.crt
+	with_ca /etc/ssl/ca-bundle.pem
+	with_ca /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem
+}
+
+@test "SSL_CERT_FILE, SSL_CERT_DIR, KV_CA and OpenSSL's directory replace those CAs" {
+	with_ca /etc/ssl/mine.pem SSL_CERT_FILE=/etc/ssl/mine.pem
+	inside <<<'kv-cluster init -d other n1=127.0.0.1:7001'
+	for setting in SSL_CERT_FILE=/dev/null SSL_CERT_DIR=/tmp KV_CA=other/ca.pem \
+		'mkdir -p /usr/lib/ssl;'; do
+		run with_ca /etc/ssl/ca-bundle.pem "$setting"
+		assert_failure
+		assert_output --regexp 'kv-set: .*certificate'
 	done
 }
 

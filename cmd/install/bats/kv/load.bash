@@ -39,6 +39,7 @@ _kv_setup_directory() {
 kv_setup() {
 	local fifo fd pid address dir
 
+	_kv_path=$PATH # for kv_teardown, since the test may narrow PATH
 	if [ "${1-}" = --directory ]; then
 		_kv_setup_directory "$@"
 		return $?
@@ -66,7 +67,7 @@ kv_setup() {
 # kv_teardown - removes the stores of kv_setup and waits until they are gone.
 # After a failed test it first prints the end of each node's log.
 kv_teardown() {
-	local cluster fd pid dir why
+	local cluster fd pid dir why PATH=${_kv_path-}${PATH:+:$PATH}
 
 	for cluster in ${_kv_clusters[@]+"${_kv_clusters[@]}"}; do
 		read -r fd pid dir <<<"$cluster"
@@ -185,7 +186,7 @@ _kv_jq() {
 	if command -v jq >/dev/null || [ ! -e "$here/jq" ]; then
 		jq "$@"
 	else
-		"$here/../../ld.so" --library-path "$here/../.." "$here/jq" "$@"
+		"$here/../../kv/ld.so" --library-path "$here/../../kv" "$here/jq" "$@"
 	fi
 }
 
