@@ -95,8 +95,9 @@ struct copy_wait {
 	/* The rest starts as zeros. */
 	uint64_t deadline_ms;
 	struct node_status last; /* when it advanced */
-	int64_t least;		 /* bytes left then */
-	bool is_shown;
+	uint64_t done;		 /* bytes then */
+	int64_t left;
+	bool has_risen, is_shown;
 };
 /* Takes a new status, and shows the progress on a terminal. KV_ETIMEOUT. */
 int copy_wait_step(struct copy_wait *w, const struct cluster_status *status);

@@ -100,21 +100,28 @@ static int explain_timeout(const struct copy_wait *w,
 		w->job->timeout_ms / 1000, why);
 }
 
-/* A copy that starts over for ever must time out, so only a new low of the
- * bytes left counts. They are counted anew at each leader, identity and log
- * entry. */
+/* A copy that starts over for ever must time out, so only a new high of the
+ * bytes copied counts, or a new low of those left. They are counted anew at
+ * each leader, identity and log entry, and first fall while the node is erased.
+ */
 static bool has_advanced(struct copy_wait *w,
 			 const struct cluster_status *status,
 			 const struct node_status *node)
 {
 	uint64_t done, total;
+	bool is_new = node->term != w->last.term ||
+		      strcmp(node->id, w->last.id) != 0 ||
+		      (!status->masterless && node->applied != w->last.applied);
 
-	if (!status_copy(status, node, &done, &total) ||
-	    ((int64_t)(total - done) >= w->least &&
-	     node->term == w->last.term && node->applied == w->last.applied &&
-	     strcmp(node->id, w->last.id) == 0))
+	if (!status_copy(status, node, &done, &total))
 		return false;
-	w->least = (int64_t)(total - done);
+	if (!w->has_risen)
+		w->done = MIN(w->done, done);
+	if (!is_new && done <= w->done && (int64_t)(total - done) >= w->left)
+		return false;
+	w->has_risen = !is_new;
+	w->done = done;
+	w->left = (int64_t)(total - done);
 	w->last = *node;
 	return true;
 }
@@ -182,9 +189,16 @@ static int check_copy(void *arg)
 {
 	struct sending *s = arg;
 	struct cluster_status status;
+	const struct member *m;
+	int r;
 
 	cluster_gather(s->wait.job, &s->members, &status);
-	return copy_wait_step(&s->wait, &status);
+	r = copy_wait_step(&s->wait, &status);
+	m = members_find_name(&status.members, s->wait.last.name);
+	/* The copy that was seen has ended, so under another leader. */
+	return r != 0 && m != NULL && m->voter
+		       ? err_set(KV_EUNKNOWN, "the leader has not replied")
+		       : r;
 }
 
 int cluster_send_order(const struct cluster_job *job, const char *addresses,

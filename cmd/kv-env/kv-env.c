@@ -56,7 +56,8 @@ static void add_options(struct options *o, struct job *job)
 		{"keep-case", 'k', NULL, "do not convert names to upper case",
 		 .given = &job->environment.keeps_case},
 		{"allow", 0, "NAME",
-		 "let a key set a protected variable, such as PATH or 'GIT_*'",
+		 "let a key set a protected variable, such as PATH or "
+		 "'GIT_AUTHOR_*'",
 		 .take = take_allowed},
 		{"watch", 'w', NULL, "restart COMMAND when a variable changes",
 		 .given = &job->watch},

@@ -70,6 +70,20 @@ abandon_and_repeat() {
 }
 
 # bats test_tags=full
+@test "also if erasing the node takes a moment, and the store grows meanwhile" {
+	start_nodes 3 --mode masterless
+	seq 250000 | sed 's/$/\tv/' | on 4 kv-set --bulk --chunk 1000
+	eventually node_of n3 '.keys == 250000'
+	thin_links_to 3 2000
+	on 4 timeout 45 kv-cluster repair n3 3>&- &
+	repair=$!
+	eventually node_of n3 '.copied_bytes != null and .keys > 0 and .keys < 100000'
+	text 30000000 | fold -w 10000 | sed = | sed 'N; s/\n/x\t/' | on 4 kv-set --bulk --chunk 30
+	wait $repair || status=$?
+	assert_equal "$status" 124
+}
+
+# bats test_tags=full
 @test "and fails, with the reason, once it has stopped" {
 	start_with_data masterless
 	thin_links_to 3 1000

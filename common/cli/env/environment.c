@@ -68,7 +68,7 @@ int environment_allow(struct environment *e, const char *name)
 		return err_set(
 			KV_EUSAGE,
 			"--allow requires one variable name or pattern in "
-			"upper case, such as PATH or 'GIT_*', not '%s'",
+			"upper case, such as PATH or 'GIT_AUTHOR_*', not '%s'",
 			name);
 	buf_append(&e->allowed, name, strlen(name) + 1);
 	return buf_failed(&e->allowed) ? err_no_memory("the environment") : 0;

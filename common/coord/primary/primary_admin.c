@@ -7,8 +7,8 @@
  * that, in admin.joins, where it holds up no other.
  *
  * A client may give up that wait, and repeat the command at another leader. So
- * the log records the ID that each addition or repair has given out. A repair's
- * record is deleted when its client gets the reply; until then, repeating the
+ * the log records the new ID of an erased node. A repair has a second record,
+ * which is deleted when its client gets the reply; until then, repeating the
  * command resumes it.
  */
 #include "coord/primary/primary_impl.h"
@@ -40,7 +40,7 @@
 #define PROMOTE_MS 50u
 
 /* System keys; the node's name follows. */
-#define ADDED_KEY KEY_SYSTEM_PREFIX "added:"
+#define ERASED_KEY KEY_SYSTEM_PREFIX "erased:"
 #define REPAIRED_KEY KEY_SYSTEM_PREFIX "repaired:"
 #define RECORD_KEY_MAX (sizeof(REPAIRED_KEY) + MEMBER_NAME_MAX)
 
@@ -80,7 +80,7 @@ static struct slice record_key(char key[RECORD_KEY_MAX], const char *prefix,
 	return slice_str(key);
 }
 
-/* Best effort: the data is safe with or without a record. */
+/* Best effort. */
 static void write_record(struct primary *p, const char *prefix,
 			 const struct member *m, enum change_kind kind)
 {
@@ -196,6 +196,7 @@ int primary_replace(struct primary *p, struct member *m, uint64_t dir_id)
 	r = primary_propose_members(p, &list, &next);
 	if (r != 0)
 		return r;
+	write_record(p, ERASED_KEY, &new, CHANGE_SET);
 	p->admin.named++;
 	*m = new;
 	return 0;
@@ -278,28 +279,28 @@ void primary_end_alone(struct primary *p)
 	(void)primary_save(p); /* or it is dead */
 }
 
-/* Whether `copies` are a majority of those who will be members, while some are
- * being repaired. A new node takes no copy away, so it does not count yet.
- * False was answered. */
+/* Whether `copies` are a majority of those who will be members, while a copy
+ * is running. A new node takes no copy away, so it does not count yet. False
+ * was answered. */
 static bool keeps_majority(struct primary *p, unsigned voters, unsigned copies)
 {
 	const struct admin_command *c = &p->admin.command;
 	const struct members *list = primary_members(p);
 	unsigned n = voters + (c->kind == CLUSTER_REPAIR);
-	const struct member *erased = NULL;
+	const struct member *learner = NULL;
 
 	for (const struct member *m = list->list; m < list->list + list->n; m++)
-		if (!m->voter && !has_record(p, ADDED_KEY, m)) {
-			erased = m;
-			n++;
+		if (!m->voter) {
+			learner = m;
+			n += has_record(p, ERASED_KEY, m);
 		}
-	if (erased == NULL || copies > n / 2)
+	if (learner == NULL || copies > n / 2)
 		return true;
 	fail(p, KV_EUNAVAILABLE,
 	     "'%s' is being synchronised, so without '%s' only %u of %u nodes "
 	     "would have the data: wait for that copy, or if its node is gone, "
 	     "remove that",
-	     erased->name, c->member.name, copies, n);
+	     learner->name, c->member.name, copies, n);
 	return false;
 }
 
@@ -384,14 +385,15 @@ static void step_update(struct primary *p)
 
 /* Ends the commands that wait for that learner, or for any if `name` is NULL.
  */
-static void end_joins(struct primary *p, const char *name, const char *why)
+static void end_joins(struct primary *p, const char *name, int code,
+		      const char *why)
 {
 	for (unsigned i = 0; i < MEMBERS_MAX; i++) {
 		struct admin_command *c = &p->admin.joins[i];
 
 		if (c->phase != ADMIN_IDLE &&
 		    (name == NULL || strcmp(name, c->member.name) == 0))
-			answer(p, c, KV_EUNKNOWN, why);
+			answer(p, c, code, why);
 	}
 }
 
@@ -457,15 +459,12 @@ static void step_add(struct primary *p)
 {
 	int r = add_learner(p);
 
-	if (r == 0) {
-		write_record(p, ADDED_KEY, &p->admin.command.member,
-			     CHANGE_SET);
+	if (r == 0)
 		begin_join(p);
-	} else if (r != KV_EUNAVAILABLE) {
+	else if (r != KV_EUNAVAILABLE)
 		fail(p, r, "'%s' cannot be added: %s",
 		     p->admin.command.member.name,
 		     r == KV_ETOOBIG ? "too many nodes" : err_text());
-	}
 }
 
 static void step_repair(struct primary *p)
@@ -603,14 +602,14 @@ void primary_admin_lost(struct primary *p)
 		"status' and repeat the command if necessary";
 
 	if (admin_hands_over(&p->admin))
-		end_joins(p, NULL, why);
+		end_joins(p, NULL, KV_EUNKNOWN, why);
 	else
 		primary_admin_end(p, why);
 }
 
 void primary_admin_end(struct primary *p, const char *why)
 {
-	end_joins(p, NULL, why);
+	end_joins(p, NULL, KV_EUNKNOWN, why);
 	if (p->admin.command.phase != ADMIN_IDLE)
 		fail(p, KV_EUNKNOWN, "%s", why);
 }
@@ -776,7 +775,7 @@ static int step_aside(struct primary *p, const struct admin_command *c)
 
 /* A node that is being added may have lost its disk meanwhile, or never come;
  * one that is being added or repaired may have moved. It would be waited for in
- * vain. */
+ * vain. Clients resume after KV_EUNKNOWN, which would undo a removal. */
 static void cancel_join(struct primary *p, const struct admin_command *next)
 {
 	char why[ERR_TEXT_MAX];
@@ -788,7 +787,10 @@ static void cancel_join(struct primary *p, const struct admin_command *next)
 		 : next->kind == CLUSTER_REMOVE ? "removed"
 						: "moved");
 	if (next->kind != CLUSTER_TRANSFER)
-		end_joins(p, next->member.name, why);
+		end_joins(p, next->member.name,
+			  next->kind == CLUSTER_REMOVE ? KV_ETIMEOUT
+						       : KV_EUNKNOWN,
+			  why);
 }
 
 void primary_admin(struct primary *p, const struct request *req,

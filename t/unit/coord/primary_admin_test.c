@@ -289,9 +289,22 @@ static void erase_too_many(unsigned members)
 	check_succeeds(CLUSTER_REPAIR, next);
 }
 
+/* All but two are removed, and a third is being added. */
+static void erase_beside_a_replacement(unsigned members)
+{
+	const struct sim_op *op;
+
+	for (unsigned i = 2; i < members; i++)
+		check_succeeds(CLUSTER_REMOVE, voter(0));
+	begin_and_abandon(CLUSTER_ADD, members + 1);
+	op = insist(CLUSTER_REPAIR, voter(0));
+	CHECK(op->done && strstr(op->message, "is being synchronised") != NULL);
+}
+
 static void a_majority_keeps_the_data(void)
 {
 	in_each_cluster(erase_too_many);
+	in_each_cluster(erase_beside_a_replacement);
 }
 
 /* The node is erased once, and again only after a reported repair. */
@@ -351,8 +364,21 @@ static void cancel_copies(unsigned members)
 	check_succeeds(CLUSTER_REMOVE, node);
 }
 
+/* Its client must not resume it, as it does after a leader change. */
+static void cancel_a_waiting_addition(unsigned members)
+{
+	const struct sim_op *op = submit(CLUSTER_ADD, members + 1).op;
+
+	pass(3000);
+	CHECK(is_learner(members + 1) && !op->done);
+	check_succeeds(CLUSTER_REMOVE, members + 1);
+	CHECK(op->done);
+	CHECK_INT(op->code, KV_ETIMEOUT);
+}
+
 static void a_copy_can_be_cancelled(void)
 {
+	in_each_cluster(cancel_a_waiting_addition);
 	in_each_cluster(cancel_copies);
 }
 
