@@ -84,10 +84,8 @@ warns() {
 	refute_output --partial title
 }
 
-@test "a record that matches a numeric --key is reported" {
-	run -0 kv-set --bulk --format csv --key 1 <<<$'1,York\n2,Hull'
-	assert_output --partial 'looks like a record'
-	for header in 1,2,id 1,2,0 ,1,0; do
+@test "the name of the key's column may be a number" {
+	for header in 1,2,id 1,2,0 ,1,0 city,n,2026; do
 		run -0 kv-set --bulk --format csv --key ${header##*,} <<<"$header"$'\n2,Hull,3'
 		assert_output ''
 	done

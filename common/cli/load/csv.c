@@ -103,7 +103,7 @@ static int begin(struct source *s, struct csv *c)
 	if (r != 1)
 		return r;
 	r = csv_header_take(s, &c->header, &c->rows.row);
-	if (r == 0 && (c->layout.is_guess || csv_header_is_chance(&c->header)))
+	if (r == 0 && c->layout.is_guess)
 		csv_header_doubt(s, &c->header, c->layout.header_has_data);
 	return r;
 }

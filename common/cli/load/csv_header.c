@@ -202,21 +202,6 @@ void csv_header_release(struct csv_header *h)
 	buf_release(&h->parts);
 }
 
-bool csv_header_is_chance(const struct csv_header *h)
-{
-	struct cell_number n;
-	size_t i = 0;
-
-	if (h->parts.len != 0 ||
-	    !cell_number_parse(csv_cell(&h->cells, h->key), '.', &n))
-		return false;
-	while (i < h->columns &&
-	       (csv_cell(&h->cells, i).len == 0 ||
-		cell_number_parse(csv_cell(&h->cells, i), '.', &n)))
-		i++;
-	return i < h->columns;
-}
-
 /* Years are common names, except for the first column. */
 void csv_header_doubt(struct source *s, const struct csv_header *h,
 		      bool has_data)

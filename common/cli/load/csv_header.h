@@ -35,9 +35,6 @@ void csv_header_release(struct csv_header *h);
 int csv_header_find(struct source *s, const struct csv_header *h,
 		    struct slice name, size_t *column);
 
-/* Whether the key's column has a number for a name, while another has text.
- * "--key 1" may then mean the first column, and have matched a record. */
-bool csv_header_is_chance(const struct csv_header *h);
 /* Warns if a header that was only guessed `has_data`, or has numbers. */
 void csv_header_doubt(struct source *s, const struct csv_header *h,
 		      bool has_data);
