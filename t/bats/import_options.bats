@@ -30,6 +30,39 @@ warns() {
 	assert_equal "$(first)" '{"id":"1","city":"York "}'
 }
 
+@test "spaces and tabs after a closing quote are dropped" {
+	for d in , ';' '|' '\t' ' '; do
+		for blank in '\t' ' ' ' \t '; do
+			[[ $blank != *"$d"* ]] || continue
+			silent "a${d}b\n\"x \"$blank$d\"y\"$blank" --delimiter "$(printf %b "$d")"
+			assert_equal "$(first)" '{"a":"x ","b":"y"}'
+		done
+	done
+}
+
+@test "a tab after a closing quote does not mislead the choice of a layout" {
+	silent '"day"\t,"sum"\t\r\n"Mon"\t,"3,600.00"\t\r\n'
+	assert_equal "$(first)" '{"day":"Mon","sum":"3,600.00"}'
+	silent 'Mon;"3,6"\t;HKD\nTue;"1,2"\t;HKD\n' --header day,sum,unit
+	assert_equal "$(first)" '{"day":"Mon","sum":"3,6","unit":"HKD"}'
+	printf 'a,"1"\t\n' | kv-set --bulk --format csv
+	printf '"b"\t,2\n' | kv-set --bulk --format csv
+	assert_equal "$(kv-get a)" 1
+	assert_equal "$(kv-get b)" ,2
+}
+
+@test "a space after a quote in the header still shows padding" {
+	silent '"a" ,b\nx , "y"\n'
+	assert_equal "$(first)" '{"a":"x","b":"y"}'
+}
+
+@test "text after a closing quote and a blank is refused" {
+	for cell in '"x" y' '"x"\t"y"' '"x" ""' '"x"\t"'; do
+		run -65 import "a,b\n1,$cell\n2,\"z\"\n" --delimiter ,
+		assert_output --regexp 'line 2 .*after a closing quote'
+	done
+}
+
 @test "--header reports the file's own header, and stores it" {
 	warns '--skip-lines 1' 'No,Who\n1,Ada\n2,Bo\n' --header id,name --numbers
 	assert_equal "$(first)" '{"id":"No","name":"Who"}'

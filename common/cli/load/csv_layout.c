@@ -30,7 +30,7 @@ struct trial {
 	size_t header; /* its offset; or NOWHERE */
 	size_t record; /* the first row with several filled cells; or NOWHERE */
 	size_t widest, columns; /* filled cells of a row; of the header */
-	bool has_stray_quotes;
+	unsigned flaws; /* of the quoting: the lower, the better it fits */
 	unsigned rows, pairs, split; /* all; with two columns; with several */
 	/* The first rows, for a header that no name identifies. */
 	struct row_shape {
@@ -152,7 +152,7 @@ static int try_delimiter(struct trial *t, const struct sample *sample,
 		}
 		if (found == 1) {
 			count_row(t, &rows.row, start);
-			t->has_stray_quotes |= rows.stray_quotes != 0;
+			t->flaws |= rows.flaws;
 		} else if (found < 0) { /* a title need not be valid CSV */
 			t->rows++;
 			if (rows.row.n != 0 && t->record == NOWHERE)
@@ -181,8 +181,8 @@ static bool is_better(const struct trial *a, const struct trial *b)
 		return a->header < b->header;
 	if (has_only_pairs(a) != has_only_pairs(b))
 		return has_only_pairs(a);
-	if (has_only_pairs(a) && a->has_stray_quotes != b->has_stray_quotes)
-		return b->has_stray_quotes;
+	if (has_only_pairs(a) && a->flaws != b->flaws)
+		return a->flaws < b->flaws;
 	return a->split > b->split;
 }
 
@@ -191,7 +191,7 @@ static bool rivals(const struct trial *t, const struct trial *best)
 {
 	return t != best && best->header == NOWHERE && has_only_pairs(best) &&
 	       t->split == t->rows && 2 * t->pairs > t->rows &&
-	       (!t->has_stray_quotes || best->has_stray_quotes);
+	       t->flaws <= best->flaws;
 }
 
 static const char *delimiter_name(char c)
@@ -294,10 +294,10 @@ static int choose_by_shape(struct source *s, struct sample *sample,
 		fitting = guess_header(&t, cells);
 		ties = most != 0 && fitting == most &&
 		       t.columns == out->columns;
-		if (ties && t.has_stray_quotes == out->has_stray_quotes) {
+		if (ties && t.flaws == out->flaws) {
 			rival = t.delimiter;
 		} else if (i == 0 || fitting > most ||
-			   (ties && out->has_stray_quotes) ||
+			   (ties && t.flaws < out->flaws) ||
 			   (fitting == most && t.columns > out->columns)) {
 			most = fitting;
 			*out = t;
@@ -309,7 +309,7 @@ static int choose_by_shape(struct source *s, struct sample *sample,
 	return r;
 }
 
-/* A header with a space after each delimiter shows that spaces are padding. */
+/* A space after each delimiter, or outside quotes, shows padding. */
 static bool is_padded(const struct sample *sample, const struct trial *t,
 		      size_t at)
 {
@@ -318,7 +318,8 @@ static bool is_padded(const struct sample *sample, const struct trial *t,
 
 	if (csv_rows_open(&rows, (struct csv_dialect){t->delimiter, false,
 						      sample->unquoted}) == 0 &&
-	    sample_row(&rows, sample, &at) == 1)
+	    sample_row(&rows, sample, &at) == 1 &&
+	    !(rows.flaws & CSV_SPACE_AFTER))
 		for (size_t i = 1; i < csv_width(&rows.row); i++)
 			padded &= slice_has_prefix(csv_cell(&rows.row, i),
 						   slice_str(" "));

@@ -1,7 +1,8 @@
 /*
  * csv_rows.c - see csv_rows.h. libcsv's lenient mode lets a misplaced quote
- * swallow the following rows, so it runs in strict mode. The one exception is a
- * quote inside an unquoted cell, as in 5" nail, which can only be literal.
+ * swallow the following rows, so it runs in strict mode. The exceptions are a
+ * quote inside an unquoted cell, as in 5" nail, which can only be literal, and
+ * spaces and tabs after a closing quote, which are dropped.
  */
 #include "cli/sheet/csv_rows.h"
 
@@ -99,9 +100,7 @@ int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect)
 {
 	const char *failure = library_load(&library);
 
-	*r = (struct csv_rows){.delimiter = dialect.delimiter,
-			       .complete = true,
-			       .padded = dialect.padded};
+	*r = (struct csv_rows){.dialect = dialect, .complete = true};
 	if (failure != NULL)
 		return err_set(KV_EUNAVAILABLE,
 			       "cannot load libcsv: %s; install libcsv3",
@@ -131,8 +130,8 @@ static void begin_row(struct csv_rows *r)
 		return;
 	buf_clear(&r->row.bytes);
 	buf_clear(&r->row.ends);
-	r->row.n = r->fed = r->stray_quotes = 0;
-	r->last = r->delimiter;
+	r->row.n = r->fed = r->flaws = 0;
+	r->last = r->dialect.delimiter;
 	r->complete = r->is_plain = false;
 }
 
@@ -166,21 +165,28 @@ static size_t parse(struct csv_rows *r, const char *text, size_t len)
 /* Strict mode has stopped at `p`. */
 static int pass_quote(struct csv_rows *r, const char *p)
 {
+	int (*space_func)(unsigned char) = r->parser.is_space;
 	size_t done;
 
 	if (lib.csv_error(&r->parser) != CSV_EPARSE)
 		return err_no_memory("a row");
-	if (*p != '"')
+	if (*p == ' ' || *p == '\t')
+		r->flaws |= *p == ' ' ? CSV_SPACE_AFTER : CSV_TAB_AFTER;
+	else if (*p != '"' ||
+		 (r->parser.quoted && (!r->dialect.padded || r->last == '\t')))
 		return err_set(KV_EDATA,
 			       "unexpected text after a closing quote; write a "
 			       "quote inside a quoted cell as \"\"");
-	if (r->last == r->delimiter)
+	else if (r->last != r->dialect.delimiter)
+		r->flaws |= CSV_STRAY_QUOTE;
+	else
 		return err_set(KV_EDATA,
 			       "a space before an opening quote is ambiguous: "
 			       "remove it");
 	lib.csv_set_opts(&r->parser, CSV_REPALL_NL);
+	lib.csv_set_space_func(&r->parser, NULL); /* spaces and tabs */
 	done = parse(r, p, 1);
-	r->stray_quotes++;
+	lib.csv_set_space_func(&r->parser, space_func);
 	lib.csv_set_opts(&r->parser, STRICT);
 	return done == 1 ? 0 : err_no_memory("a row");
 }
@@ -194,7 +200,7 @@ static size_t split_line(struct csv_rows *r, struct slice text)
 		   *end = memchr(at, '\n', MIN(text.len, CSV_COLUMNS_MAX));
 	unsigned special = 0, bits = 0;
 
-	if (end == NULL || end == at || r->padded || r->fed != 0)
+	if (end == NULL || end == at || r->dialect.padded || r->fed != 0)
 		return 0;
 	for (; at < end; at++) {
 		special |= is_special[(unsigned char)*at];
@@ -203,7 +209,7 @@ static size_t split_line(struct csv_rows *r, struct slice text)
 	if (special != 0)
 		return 0;
 	for (at = text.data; at <= end; at = next + 1) {
-		next = memchr(at, r->delimiter, (size_t)(end - at));
+		next = memchr(at, r->dialect.delimiter, (size_t)(end - at));
 		next = next != NULL ? next : end;
 		csv_row_add(&r->row, slice_of(at, (size_t)(next - at)));
 	}

@@ -26,17 +26,20 @@ struct csv_row {
 	size_t n;
 };
 
+/* Departures from RFC 4180 that are accepted, from the least on. */
+enum { CSV_SPACE_AFTER = 1, CSV_TAB_AFTER = 2, CSV_STRAY_QUOTE = 4 };
+
 struct csv_rows {
 	struct csv_parser parser;
 	bool is_open;
 	struct csv_row row;
-	bool complete, padded;
-	bool is_plain;	     /* the row is known to be ASCII, without NUL */
-	size_t stray_quotes; /* in unquoted cells of the row */
-	size_t fed;	     /* bytes of the row */
+	struct csv_dialect dialect;
+	bool complete;
+	bool is_plain;	/* the row is known to be ASCII, without NUL */
+	unsigned flaws; /* of the quoting in the row */
+	size_t fed;	/* bytes of the row */
 	/* The last byte of it that is no space; at first the delimiter. */
 	char last;
-	char delimiter;
 };
 
 /* 0 or KV_E...; csv_rows_close() is allowed after both, and on {0}. */
