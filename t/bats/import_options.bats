@@ -22,12 +22,32 @@ warns() {
 }
 
 @test "--header drops padding only if most rows have it" {
-	silent '1, York, "a, b"\n2,, c\n3, Hull, d\n' --header id,city,note
+	warns dropped '1, York, "a, b"\n2,, c\n3, Hull, d\n' --header id,city,note
+	assert_equal "${#lines[@]}" 1
 	assert_equal "$(first)" '{"id":"1","city":"York","note":"a, b"}'
-	warns spaces '1, York\n2,Hull\n' --header id,city
+	warns stored '1, York\n2,Hull\n' --header id,city
 	assert_equal "$(first)" '{"id":"1","city":" York"}'
 	silent '1,York \n2, Hull\n' --header id,city
 	assert_equal "$(first)" '{"id":"1","city":"York "}'
+}
+
+@test "--header keeps indentation between tabs" {
+	silent '1\t  web: \n2\t    image\n' --header n,text
+	assert_equal "$(first)" '{"n":"1","text":"  web: "}'
+	silent '1\t  "a": 1\n' --header n,text --no-quotes
+	assert_equal "$(first)" '{"n":"1","text":"  \"a\": 1"}'
+}
+
+@test "indented rows may have quoted cells and blank columns" {
+	silent '1\t "a\tb" \t \n2\t c\n' --header n,text
+	assert_equal "$(first)" '{"n":"1","text":"a\tb"}'
+	silent '1\t \t a\n' --header n,,text
+	assert_equal "$(first)" '{"n":"1","text":" a"}'
+}
+
+@test "a file's own header shows padding between tabs" {
+	silent 'n\t text\n1\t a\n'
+	assert_equal "$(first)" '{"n":"1","text":"a"}'
 }
 
 @test "spaces and tabs after a closing quote are dropped" {

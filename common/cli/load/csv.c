@@ -122,8 +122,11 @@ static bool has_place(const struct source *s, const struct csv *c, size_t i)
 static int check_shape(struct source *s, const struct csv *c)
 {
 	const struct csv_row *row = &c->rows.row;
-	size_t n = row->n < c->header.columns ? row->n : csv_width(row);
+	size_t n = row->n;
 
+	while (n > c->header.columns &&
+	       slice_trim(csv_cell(row, n - 1)).len == 0)
+		n--;
 	/* The lines that were searched for it were all blank. */
 	if (c->header.names.n == 0 && s->options->key_column != NULL)
 		return source_fail(s, KV_EDATA,
@@ -155,7 +158,8 @@ static int check_shape(struct source *s, const struct csv *c)
 				? "; --skip-lines skips lines above the table"
 				: "");
 	for (size_t i = 0; i < n; i++)
-		if (csv_cell(row, i).len != 0 && !has_place(s, c, i))
+		if (!has_place(s, c, i) &&
+		    slice_trim(csv_cell(row, i)).len != 0)
 			return source_fail(
 				s, KV_EDATA,
 				"column %zu has no name in the header; replace "
@@ -472,7 +476,7 @@ static void write_object(struct csv *c)
 		enum cell_result result = CELL_IS_TEXT;
 		size_t before = c->object.len;
 
-		if (name.len == 0 && cell.len == 0)
+		if (name.len == 0 && (cell.len == 0 || i != 0))
 			continue;
 		if (before > 1)
 			buf_append_char(&c->object, ',');

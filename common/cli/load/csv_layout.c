@@ -136,7 +136,8 @@ static size_t next_line(struct slice text, size_t at)
 static int try_delimiter(struct trial *t, const struct sample *sample,
 			 const char *key_column)
 {
-	struct csv_dialect dialect = {t->delimiter, true, sample->unquoted};
+	struct csv_dialect dialect = {t->delimiter, true,
+				      .unquoted = sample->unquoted};
 	struct csv_rows rows;
 	int r = csv_rows_open(&rows, dialect);
 
@@ -316,8 +317,10 @@ static bool is_padded(const struct sample *sample, const struct trial *t,
 	struct csv_rows rows;
 	bool padded = t->columns > 1;
 
-	if (csv_rows_open(&rows, (struct csv_dialect){t->delimiter, false,
-						      sample->unquoted}) == 0 &&
+	if (csv_rows_open(&rows,
+			  (struct csv_dialect){t->delimiter, false,
+					       .unquoted = sample->unquoted}) ==
+		    0 &&
 	    sample_row(&rows, sample, &at) == 1 &&
 	    !(rows.flaws & CSV_SPACE_AFTER))
 		for (size_t i = 1; i < csv_width(&rows.row); i++)
@@ -327,9 +330,10 @@ static bool is_padded(const struct sample *sample, const struct trial *t,
 	return padded;
 }
 
-/* One record is weaker evidence than a header, so the majority decides. */
-static bool has_padded_records(struct source *s, const struct sample *sample,
-			       const struct trial *t)
+/* One record is weaker evidence than a header, so the majority decides. Between
+ * tabs, spaces are indentation. */
+static void find_padding(struct source *s, const struct sample *sample,
+			 const struct trial *t, struct csv_dialect *out)
 {
 	unsigned split = 0, padded = 0;
 
@@ -338,11 +342,12 @@ static bool has_padded_records(struct source *s, const struct sample *sample,
 			split++;
 			padded += is_padded(sample, t, t->shapes[i].at);
 		}
-	if (padded != 0 && 2 * padded <= split &&
-	    is_padded(sample, t, t->header))
-		source_warn(s, WARN_SPACES,
-			    "spaces after the delimiter are stored");
-	return 2 * padded > split;
+	out->spaced_quotes = 2 * padded > split;
+	out->padded = out->spaced_quotes && t->delimiter != '\t';
+	if (out->padded || (padded != 0 && t->delimiter != '\t' &&
+			    is_padded(sample, t, t->header)))
+		source_warn(s, WARN_SPACES, "spaces after the delimiter are %s",
+			    out->padded ? "dropped" : "stored");
 }
 
 enum { KIND_TEXT = 1, KIND_NUMBER = 2, KIND_DATE = 4 };
@@ -378,8 +383,9 @@ static int classify_first_row(const struct source *s,
 	struct csv_rows rows;
 	size_t at = 0;
 	int votes = 0;
-	int r = csv_rows_open(&rows, (struct csv_dialect){t->delimiter, true,
-							  sample->unquoted});
+	int r = csv_rows_open(
+		&rows, (struct csv_dialect){t->delimiter, true,
+					    .unquoted = sample->unquoted});
 
 	/* Backwards, so that it ends with the first row parsed. */
 	for (unsigned n = t->nshapes; r == 0 && n-- > 0;) {
@@ -525,7 +531,7 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 	if (guesses)
 		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)
-		out->dialect.padded = has_padded_records(s, &sample, &best);
+		find_padding(s, &sample, &best, &out->dialect);
 	/* Titles are not skipped under --header. */
 	if (r == 0 && named != 0 && out->own_header_end == 0 &&
 	    best.header != best.shapes[0].at) {

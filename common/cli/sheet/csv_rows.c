@@ -101,6 +101,7 @@ int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect)
 	const char *failure = library_load(&library);
 
 	*r = (struct csv_rows){.dialect = dialect, .complete = true};
+	r->dialect.spaced_quotes |= dialect.padded;
 	if (failure != NULL)
 		return err_set(KV_EUNAVAILABLE,
 			       "cannot load libcsv: %s; install libcsv3",
@@ -172,13 +173,15 @@ static int pass_quote(struct csv_rows *r, const char *p)
 		return err_no_memory("a row");
 	if (*p == ' ' || *p == '\t')
 		r->flaws |= *p == ' ' ? CSV_SPACE_AFTER : CSV_TAB_AFTER;
-	else if (*p != '"' ||
-		 (r->parser.quoted && (!r->dialect.padded || r->last == '\t')))
+	else if (*p != '"' || (r->parser.quoted &&
+			       (!r->dialect.spaced_quotes || r->last == '\t')))
 		return err_set(KV_EDATA,
 			       "unexpected text after a closing quote; write a "
 			       "quote inside a quoted cell as \"\"");
 	else if (r->last != r->dialect.delimiter)
 		r->flaws |= CSV_STRAY_QUOTE;
+	else if (r->dialect.spaced_quotes) /* begin the cell again */
+		lib.csv_fini(&r->parser, NULL, NULL, NULL);
 	else
 		return err_set(KV_EDATA,
 			       "a space before an opening quote is ambiguous: "

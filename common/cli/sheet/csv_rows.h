@@ -16,8 +16,9 @@
 
 struct csv_dialect {
 	char delimiter;
-	bool padded;   /* spaces around cells are not part of them */
-	bool unquoted; /* quotes are ordinary characters */
+	bool padded;	    /* spaces around cells are not part of them */
+	bool unquoted;	    /* quotes are ordinary characters */
+	bool spaced_quotes; /* spaces may precede an opening quote */
 };
 
 struct csv_row {
