@@ -214,6 +214,30 @@ warns() {
 	done
 }
 
+@test "--skip-lines is advised for a title that is left" {
+	run -65 import 'Account,Current\nOwner,Ada\nDay,Text,Sum\nMon,Rent,5\n'
+	assert_output --partial --skip-lines
+	run -65 import 'Staff\n1,Ada\n2,Bo\n' --header id,name
+	assert_output --partial --skip-lines
+	run -65 kv-set --bulk --format csv <<<$'Staff\n1,Ada\n2,Bo'
+	assert_output --partial --skip-lines
+	run -65 import "$(seq -f 'Note %g' 40)\nid,n\n1,2\n" --key id
+	assert_output --partial --skip-lines
+}
+
+@test "--skip-lines is not advised for a bad row or a wrong name" {
+	for text in 'id,n\n1,2,3\n4,5\n6,7\n' 'id,n\n1,2\n3\n' 'no,n\n1,2,3\n4,5\n'; do
+		for key in id @row; do
+			run -65 import "$text" --key "$key"
+			refute_output --partial --skip-lines
+		done
+	done
+	run -65 import '1,2\n3,4\n5,6\n' --header a,b,c
+	refute_output --partial --skip-lines
+	run -65 import "no,a,b\n$(seq -f %g,x,y 40)\n" --key id
+	refute_output --partial --skip-lines
+}
+
 @test "errors do not name them where they would not help" {
 	run -65 import "id,n\n$(seq -f %g,x 32)\n33\n"
 	assert_output --regexp 'allows short rows$'

@@ -20,9 +20,6 @@
 /* Lines about the types of columns. */
 #define WARNINGS_MAX 4u
 
-/* Rows at the start that may be titles and notes instead of the table. */
-#define PREAMBLE_MAX 32u
-
 struct csv {
 	struct csv_layout layout;
 	struct csv_rows rows;
@@ -154,7 +151,8 @@ static int check_shape(struct source *s, const struct csv *c)
 				  "or name a header's key with --key; --ragged "
 				  "allows short rows"
 				: ": --ragged allows short rows",
-			s->records < PREAMBLE_MAX
+			c->layout.has_title && (c->layout.has_header ||
+						s->records == 0)
 				? "; --skip-lines skips lines above the table"
 				: "");
 	for (size_t i = 0; i < n; i++)

@@ -473,8 +473,11 @@ static int refuse_key(struct source *s, const struct sample *sample,
 		"no header with a column '%s' in the "
 		"first %u lines; check the name against '%s', or set "
 		"--delimiter; name the columns of a sheet without a header "
-		"with --header, or reach a later header with --skip-lines",
-		s->options->key_column, SAMPLE_LINES, excerpt(line, shown));
+		"with --header%s",
+		s->options->key_column, SAMPLE_LINES, excerpt(line, shown),
+		sample->is_whole || t->widest > 2
+			? ""
+			: ", or reach a later header with --skip-lines");
 }
 
 static void warn_of_title(struct source *s, struct slice text, bool is_guess)
@@ -492,6 +495,17 @@ static void warn_of_title(struct source *s, struct slice text, bool is_guess)
 		    excerpt(text, shown), s->lines + 1, s->lines,
 		    is_guess ? ", and add --header if that line is a record"
 			     : "");
+}
+
+/* Whether the row at `at` is narrower than the last two of the sample. */
+static bool is_title(const struct trial *t, size_t at)
+{
+	const struct row_shape *row = t->shapes, *end = row + t->nshapes;
+
+	while (row < end && row->at < at)
+		row++;
+	return end - row > 2 && row->width < end[-1].width &&
+	       row->width < end[-2].width;
 }
 
 int csv_layout_find(struct source *s, const struct csv_row *names,
@@ -528,6 +542,7 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 				   .has_header =
 					   named == 0 && best.header != NOWHERE,
 				   .is_guess = guesses};
+	out->has_title = is_title(&best, out->has_header ? best.header : 0);
 	if (guesses)
 		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)
