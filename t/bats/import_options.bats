@@ -168,6 +168,15 @@ warns() {
 	silent 'n\n7\n'
 }
 
+@test "loading a file again with --type overwrites no other file" {
+	january='day,payee,sum\n1/2/2026,"Rent, flat",1.200\n1/3/2026,Tram,\n'
+	import "$january" --numbers
+	run -0 import "$january" --numbers --type day=mdy --type sum=decimal-comma
+	assert_output ''
+	run -0 import 'day,payee,sum\n2/2/2026,Bakery,3\n' --numbers --type day=mdy --type sum=decimal-comma
+	assert_output --partial 'earlier import'
+}
+
 @test "a user who may not read such rows can still import" {
 	unset KV_DIR
 	umask 077
