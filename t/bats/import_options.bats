@@ -296,3 +296,11 @@ megabytes() {
 	assert_output --partial 'line 71 '
 	run -1 kv-get 100
 }
+
+# bats test_tags=full
+@test "input for a directory is read only up to the limit of a write" {
+	run -65 kv-set --bulk < <(megabytes 1152)
+	assert_output --partial '1152 MiB (use --chunk)'
+	run -65 kv-set --bulk < <(megabytes 1151)
+	assert_output --partial 'line 1152 '
+}

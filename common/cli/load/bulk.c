@@ -67,6 +67,10 @@ struct load {
 /* A smaller batch is not worth a round trip to learn the limit. */
 #define UNCHECKED_BYTES (64u << 20)
 
+/* The limit of a store's atomic write, and the least that it adds to a key. */
+#define WRITE_MIB 1152u
+#define KEY_OVERHEAD 24u
+
 #define COMPARED_AT_ONCE 10000u
 
 /* Enough rows to distinguish two files. */
@@ -180,8 +184,14 @@ static uint64_t ask_line_max(const struct kv_options *where)
 	return max > 0 ? (uint64_t)max : UINT64_MAX;
 }
 
-static int admit_bytes(struct load *l, uint64_t bytes)
+static int admit_bytes(struct load *l, uint64_t bytes, uint64_t on_disk)
 {
+	const char *hint = l->options->replace == NULL ? " (use --chunk)" : "";
+
+	if (on_disk > (uint64_t)WRITE_MIB << 20)
+		return err_set(KV_ETOOBIG,
+			       "one atomic write is limited to %u MiB%s",
+			       WRITE_MIB, hint);
 	if (bytes <= UNCHECKED_BYTES || l->options->chunk != 0 ||
 	    l->options->per_tag)
 		return 0;
@@ -192,9 +202,7 @@ static int admit_bytes(struct load *l, uint64_t bytes)
 		       : err_set(KV_ETOOBIG,
 				 "the input is over the limit of %" PRIu64
 				 " bytes, the server's --max-line%s",
-				 l->line_max,
-				 l->options->replace == NULL ? " (use --chunk)"
-							     : "");
+				 l->line_max, hint);
 }
 
 /* Gathers the records of the next write: 1 if more may follow, 0 at the end,
@@ -203,7 +211,7 @@ static int gather(struct load *l)
 {
 	uint64_t expires_ms = client_expiry(l->options->ttl_ms);
 	uint64_t began = reader_text_bytes(l->reader);
-	uint64_t payload = 0;
+	uint64_t payload = 0, on_disk = 0;
 
 	batch_clear(&l->batch);
 	l->bytes = l->elements = 0;
@@ -221,8 +229,10 @@ static int gather(struct load *l)
 		if (r == 0)
 			r = open_admit_item(l->where, l->batch.count);
 		payload += change.key.len + change.value.len;
+		if (change.kind == CHANGE_SET) /* a deletion may be dropped */
+			on_disk += KEY_OVERHEAD + change_bytes(&change);
 		if (r == 0)
-			r = admit_bytes(l, payload);
+			r = admit_bytes(l, payload, on_disk);
 		if (r == 0)
 			r = batch_add(&l->batch, &change);
 		if (r != 0)
