@@ -550,20 +550,14 @@ static int load_checked(struct load *l)
 
 	if (l->options->check_only || is_dump(l))
 		r = check_all(l);
-	if (r == 0 && is_dump(l) && l->options->replace != NULL) {
-		progress_erase(&l->progress);
+	progress_erase(&l->progress);
+	if (r == 0 && is_dump(l) && l->options->replace != NULL)
 		reader_check_range(l->reader, l->options->replace);
-	}
-	if (r != 0 || l->options->check_only) {
-		progress_erase(&l->progress);
+	if (r != 0 || l->options->check_only)
 		return r;
-	}
-	if (l->options->dry_run != NULL) {
-		progress_erase(&l->progress);
+	if (l->options->dry_run != NULL)
 		return compare_all(l);
-	}
 	if (l->expired != 0) {
-		progress_erase(&l->progress);
 		err_set(0,
 			"warning: keys of the dump have expired since it was "
 			"made (%" PRIu64 ")",
