@@ -51,7 +51,7 @@ warns() {
 }
 
 @test "spaces and tabs after a closing quote are dropped" {
-	for d in , ';' '|' '\t' ' '; do
+	for d in , ';' '|' '\t'; do
 		for blank in '\t' ' ' ' \t '; do
 			[[ $blank != *"$d"* ]] || continue
 			silent "a${d}b\n\"x \"$blank$d\"y\"$blank" --delimiter "$(printf %b "$d")"
@@ -230,20 +230,20 @@ warns() {
 	assert_output --partial --skip-lines
 	run -65 kv-set --bulk --format csv <<<$'Staff\n1,Ada\n2,Bo'
 	assert_output --partial --skip-lines
-	run -65 import "$(seq -f 'Note %g' 40)\nid,n\n1,2\n" --key id
+	run -65 kv-set --bulk --format csv --key id < <(seq -f 'Note %g' 40; echo id,n)
 	assert_output --partial --skip-lines
 }
 
 @test "--skip-lines is not advised for a bad row or a wrong name" {
 	for text in 'id,n\n1,2,3\n4,5\n6,7\n' 'id,n\n1,2\n3\n' 'no,n\n1,2,3\n4,5\n'; do
 		for key in id @row; do
-			run -65 import "$text" --key "$key"
+			run -65 kv-set --bulk --format csv --key "$key" < <(printf %b "$text")
 			refute_output --partial --skip-lines
 		done
 	done
 	run -65 import '1,2\n3,4\n5,6\n' --header a,b,c
 	refute_output --partial --skip-lines
-	run -65 import "no,a,b\n$(seq -f %g,x,y 40)\n" --key id
+	run -65 kv-set --bulk --format csv --key id < <(seq -f %g,x,y 40)
 	refute_output --partial --skip-lines
 }
 

@@ -299,7 +299,8 @@ static int choose_by_shape(struct source *s, struct sample *sample,
 			rival = t.delimiter;
 		} else if (i == 0 || fitting > most ||
 			   (ties && t.flaws < out->flaws) ||
-			   (fitting == most && t.columns > out->columns)) {
+			   (fitting == most && t.columns > out->columns &&
+			    (out->flaws != CSV_TAB_AFTER || t.flaws == 0))) {
 			most = fitting;
 			*out = t;
 			rival = '\0';
