@@ -371,8 +371,7 @@ static int infer_types(struct source *s, struct csv *c)
 {
 	struct buf doubts = {0};
 	const struct sheet sheet = {c->types, c->header.columns,
-				    c->rows.dialect.delimiter, note_doubt,
-				    &doubts};
+				    c->rows.delimiter, note_doubt, &doubts};
 	struct subtotals subtotals = {0};
 	struct buf keys[2] = {0}; /* of the first row and the last */
 	uint64_t lines[2] = {0};

@@ -179,7 +179,8 @@ int csv_header_parse(struct source *s, struct csv_header *h)
 	struct slice text = slice_str(s->options->header);
 	struct csv_rows rows;
 	size_t used;
-	int r = csv_rows_open(&rows, (struct csv_dialect){',', .padded = true});
+	int r = csv_rows_open(&rows,
+			      (struct csv_dialect){',', PAD_CELLS, false});
 
 	s->line = 1;
 	if (r == 0 &&

@@ -136,8 +136,8 @@ static size_t next_line(struct slice text, size_t at)
 static int try_delimiter(struct trial *t, const struct sample *sample,
 			 const char *key_column)
 {
-	struct csv_dialect dialect = {t->delimiter, true,
-				      .unquoted = sample->unquoted};
+	struct csv_dialect dialect = {t->delimiter, PAD_CELLS,
+				      sample->unquoted};
 	struct csv_rows rows;
 	int r = csv_rows_open(&rows, dialect);
 
@@ -315,13 +315,11 @@ static int choose_by_shape(struct source *s, struct sample *sample,
 static bool is_padded(const struct sample *sample, const struct trial *t,
 		      size_t at)
 {
+	struct csv_dialect dialect = {t->delimiter, PAD_NONE, sample->unquoted};
 	struct csv_rows rows;
 	bool padded = t->columns > 1;
 
-	if (csv_rows_open(&rows,
-			  (struct csv_dialect){t->delimiter, false,
-					       .unquoted = sample->unquoted}) ==
-		    0 &&
+	if (csv_rows_open(&rows, dialect) == 0 &&
 	    sample_row(&rows, sample, &at) == 1 &&
 	    !(rows.flaws & CSV_SPACE_AFTER))
 		for (size_t i = 1; i < csv_width(&rows.row); i++)
@@ -333,8 +331,9 @@ static bool is_padded(const struct sample *sample, const struct trial *t,
 
 /* One record is weaker evidence than a header, so the majority decides. Between
  * tabs, spaces are indentation. */
-static void find_padding(struct source *s, const struct sample *sample,
-			 const struct trial *t, struct csv_dialect *out)
+static enum csv_padding find_padding(struct source *s,
+				     const struct sample *sample,
+				     const struct trial *t)
 {
 	unsigned split = 0, padded = 0;
 
@@ -343,12 +342,12 @@ static void find_padding(struct source *s, const struct sample *sample,
 			split++;
 			padded += is_padded(sample, t, t->shapes[i].at);
 		}
-	out->spaced_quotes = 2 * padded > split;
-	out->padded = out->spaced_quotes && t->delimiter != '\t';
-	if (out->padded || (padded != 0 && t->delimiter != '\t' &&
-			    is_padded(sample, t, t->header)))
+	if (t->delimiter == '\t')
+		return 2 * padded > split ? PAD_QUOTES : PAD_NONE;
+	if (2 * padded > split || (padded && is_padded(sample, t, t->header)))
 		source_warn(s, WARN_SPACES, "spaces after the delimiter are %s",
-			    out->padded ? "dropped" : "stored");
+			    2 * padded > split ? "dropped" : "stored");
+	return 2 * padded > split ? PAD_CELLS : PAD_NONE;
 }
 
 enum { KIND_TEXT = 1, KIND_NUMBER = 2, KIND_DATE = 4 };
@@ -384,9 +383,9 @@ static int classify_first_row(const struct source *s,
 	struct csv_rows rows;
 	size_t at = 0;
 	int votes = 0;
-	int r = csv_rows_open(
-		&rows, (struct csv_dialect){t->delimiter, true,
-					    .unquoted = sample->unquoted});
+	int r = csv_rows_open(&rows,
+			      (struct csv_dialect){t->delimiter, PAD_CELLS,
+						   sample->unquoted});
 
 	/* Backwards, so that it ends with the first row parsed. */
 	for (unsigned n = t->nshapes; r == 0 && n-- > 0;) {
@@ -547,7 +546,7 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 	if (guesses)
 		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)
-		find_padding(s, &sample, &best, &out->dialect);
+		out->dialect.padding = find_padding(s, &sample, &best);
 	/* Titles are not skipped under --header. */
 	if (r == 0 && named != 0 && out->own_header_end == 0 &&
 	    best.header != best.shapes[0].at) {
@@ -562,7 +561,8 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 		return 0;
 	if (key_column == NULL && best.record != NOWHERE)
 		return refuse_record(s, &best);
-	out->dialect.padded = is_padded(&sample, &best, best.header);
+	if (is_padded(&sample, &best, best.header))
+		out->dialect.padding = PAD_CELLS;
 	source_skip(s, best.header);
 	if (guesses || (s->options->numbers && best.rows != 0 &&
 			best.widest < best.columns))

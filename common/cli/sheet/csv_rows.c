@@ -100,8 +100,9 @@ int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect)
 {
 	const char *failure = library_load(&library);
 
-	*r = (struct csv_rows){.dialect = dialect, .complete = true};
-	r->dialect.spaced_quotes |= dialect.padded;
+	*r = (struct csv_rows){.delimiter = dialect.delimiter,
+			       .complete = true,
+			       .padding = dialect.padding};
 	if (failure != NULL)
 		return err_set(KV_EUNAVAILABLE,
 			       "cannot load libcsv: %s; install libcsv3",
@@ -110,8 +111,9 @@ int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect)
 	lib.csv_set_delim(&r->parser, (unsigned char)dialect.delimiter);
 	if (dialect.unquoted) /* UTF-8 never has that byte */
 		lib.csv_set_quote(&r->parser, 0xff);
-	lib.csv_set_space_func(&r->parser,
-			       dialect.padded ? is_space : is_nothing);
+	lib.csv_set_space_func(&r->parser, dialect.padding == PAD_CELLS
+						   ? is_space
+						   : is_nothing);
 	lib.csv_set_blk_size(&r->parser, BLOCK_SIZE);
 	r->is_open = true;
 	return 0;
@@ -132,7 +134,7 @@ static void begin_row(struct csv_rows *r)
 	buf_clear(&r->row.bytes);
 	buf_clear(&r->row.ends);
 	r->row.n = r->fed = r->flaws = 0;
-	r->last = r->dialect.delimiter;
+	r->last = r->delimiter;
 	r->complete = r->is_plain = false;
 }
 
@@ -174,13 +176,13 @@ static int pass_quote(struct csv_rows *r, const char *p)
 	if (*p == ' ' || *p == '\t')
 		r->flaws |= *p == ' ' ? CSV_SPACE_AFTER : CSV_TAB_AFTER;
 	else if (*p != '"' || (r->parser.quoted &&
-			       (!r->dialect.spaced_quotes || r->last == '\t')))
+			       (r->padding == PAD_NONE || r->last == '\t')))
 		return err_set(KV_EDATA,
 			       "unexpected text after a closing quote; write a "
 			       "quote inside a quoted cell as \"\"");
-	else if (r->last != r->dialect.delimiter)
+	else if (r->last != r->delimiter)
 		r->flaws |= CSV_STRAY_QUOTE;
-	else if (r->dialect.spaced_quotes) /* begin the cell again */
+	else if (r->padding == PAD_QUOTES) /* begin the cell again */
 		lib.csv_fini(&r->parser, NULL, NULL, NULL);
 	else
 		return err_set(KV_EDATA,
@@ -203,7 +205,7 @@ static size_t split_line(struct csv_rows *r, struct slice text)
 		   *end = memchr(at, '\n', MIN(text.len, CSV_COLUMNS_MAX));
 	unsigned special = 0, bits = 0;
 
-	if (end == NULL || end == at || r->dialect.padded || r->fed != 0)
+	if (end == NULL || end == at || r->padding == PAD_CELLS || r->fed != 0)
 		return 0;
 	for (; at < end; at++) {
 		special |= is_special[(unsigned char)*at];
@@ -212,7 +214,7 @@ static size_t split_line(struct csv_rows *r, struct slice text)
 	if (special != 0)
 		return 0;
 	for (at = text.data; at <= end; at = next + 1) {
-		next = memchr(at, r->dialect.delimiter, (size_t)(end - at));
+		next = memchr(at, r->delimiter, (size_t)(end - at));
 		next = next != NULL ? next : end;
 		csv_row_add(&r->row, slice_of(at, (size_t)(next - at)));
 	}

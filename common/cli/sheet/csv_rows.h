@@ -14,11 +14,13 @@
 /* As many as spreadsheets have. */
 #define CSV_COLUMNS_MAX 16384u
 
+/* Where spaces are dropped, besides after a closing quote. */
+enum csv_padding { PAD_NONE, PAD_QUOTES, PAD_CELLS };
+
 struct csv_dialect {
 	char delimiter;
-	bool padded;	    /* spaces around cells are not part of them */
-	bool unquoted;	    /* quotes are ordinary characters */
-	bool spaced_quotes; /* spaces may precede an opening quote */
+	enum csv_padding padding;
+	bool unquoted; /* quotes are ordinary characters */
 };
 
 struct csv_row {
@@ -34,13 +36,13 @@ struct csv_rows {
 	struct csv_parser parser;
 	bool is_open;
 	struct csv_row row;
-	struct csv_dialect dialect;
+	enum csv_padding padding;
 	bool complete;
 	bool is_plain;	/* the row is known to be ASCII, without NUL */
 	unsigned flaws; /* of the quoting in the row */
 	size_t fed;	/* bytes of the row */
 	/* The last byte of it that is no space; at first the delimiter. */
-	char last;
+	char last, delimiter;
 };
 
 /* 0 or KV_E...; csv_rows_close() is allowed after both, and on {0}. */
