@@ -119,7 +119,7 @@ static bool has_place(const struct source *s, const struct csv *c, size_t i)
 static int check_shape(struct source *s, const struct csv *c)
 {
 	const struct csv_row *row = &c->rows.row;
-	size_t n = row->n;
+	size_t n = row->n, top = c->layout.has_header ? c->header.columns : n;
 
 	while (n > c->header.columns &&
 	       slice_trim(csv_cell(row, n - 1)).len == 0)
@@ -151,8 +151,8 @@ static int check_shape(struct source *s, const struct csv *c)
 				  "or name a header's key with --key; --ragged "
 				  "allows short rows"
 				: ": --ragged allows short rows",
-			c->layout.has_title && (c->layout.has_header ||
-						s->records == 0)
+			top < c->layout.width && (c->layout.has_header ||
+						  s->records == 0)
 				? "; --skip-lines skips lines above the table"
 				: "");
 	for (size_t i = 0; i < n; i++)

@@ -9,6 +9,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <sys/param.h>
 
 #define SAMPLE_LINES 32u
 #define SAMPLE_BYTES (1u << 20)
@@ -37,6 +38,7 @@ struct trial {
 		size_t at, cells, width;
 	} shapes[SAMPLE_LINES];
 	unsigned nshapes;
+	size_t width; /* see struct csv_layout */
 };
 
 static int take_sample(struct source *s, struct sample *out)
@@ -114,6 +116,8 @@ static void count_row(struct trial *t, const struct csv_row *row, size_t at)
 
 	if (filled == 0)
 		return;
+	if (t->nshapes >= 2)
+		t->width = MIN(csv_width(row), t->shapes[t->nshapes - 1].width);
 	if (t->nshapes < SAMPLE_LINES)
 		t->shapes[t->nshapes++] =
 			(struct row_shape){at, row->n, csv_width(row)};
@@ -497,17 +501,6 @@ static void warn_of_title(struct source *s, struct slice text, bool is_guess)
 			     : "");
 }
 
-/* Whether the row at `at` is narrower than the last two of the sample. */
-static bool is_title(const struct trial *t, size_t at)
-{
-	const struct row_shape *row = t->shapes, *end = row + t->nshapes;
-
-	while (row < end && row->at < at)
-		row++;
-	return end - row > 2 && row->width < end[-1].width &&
-	       row->width < end[-2].width;
-}
-
 int csv_layout_find(struct source *s, const struct csv_row *names,
 		    struct csv_layout *out)
 {
@@ -541,8 +534,8 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 				   .dialect.unquoted = sample.unquoted,
 				   .has_header =
 					   named == 0 && best.header != NOWHERE,
-				   .is_guess = guesses};
-	out->has_title = is_title(&best, out->has_header ? best.header : 0);
+				   .is_guess = guesses,
+				   .width = best.width};
 	if (guesses)
 		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)

@@ -9,9 +9,9 @@
 
 struct csv_layout {
 	struct csv_dialect dialect;
+	size_t width; /* of the last rows of the sample; a title is narrower */
 	bool has_header;
 	bool is_guess;	      /* no name has identified that */
-	bool has_title;	      /* the rows seem to begin above the table */
 	bool header_has_data; /* a date above a column of dates */
 	/* With --header: the offset after a row that looks like one; or 0. */
 	uint64_t own_header_end;
