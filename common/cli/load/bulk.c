@@ -301,18 +301,18 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
-/* Whether `old` has all members of that row of CSV but for `retyped` ones. */
-static bool is_retyped(struct slice old, struct slice row, size_t retyped)
+/* Whether `old` has all members of the row, but for as many as have --type. */
+static bool is_retyped(struct slice old, struct slice row, size_t types)
 {
 	const char *at = row.data + 1, *last = row.data + row.len - 1, *end;
 	size_t changed = 0;
 
-	for (; at < last && changed <= retyped; at = end + 1) {
+	for (; at < last && changed <= types; at = end + 1) {
 		end = memmem(at, (size_t)(last - at), ",\"", 2);
 		end = end != NULL ? end : last;
 		changed += !memmem(old.data, old.len, at, (size_t)(end - at));
 	}
-	return changed <= retyped;
+	return types != 0 && changed <= types;
 }
 
 /* Every import numbers its rows from 1. The same file may be loaded again, and
@@ -334,8 +334,7 @@ static int warn_of_overwrite(struct load *l)
 	for (size_t i = 0; r == 0 && i < MIN(req.nkeys, reply.nitems); i++) {
 		if (!reply.items[i].found ||
 		    slice_eq(reply.items[i].value, rows[i].value) ||
-		    (types != 0 &&
-		     is_retyped(reply.items[i].value, rows[i].value, types)))
+		    is_retyped(reply.items[i].value, rows[i].value, types))
 			continue;
 		progress_erase(&l->progress);
 		err_set(0,

@@ -63,18 +63,13 @@ static int next_row(struct source *s, struct csv_rows *rows)
 	return r;
 }
 
-static bool is_blank(const struct csv_row *row)
-{
-	return slice_trim(buf_slice(&row->bytes)).len == 0;
-}
-
 static int next_filled_row(struct source *s, struct csv_rows *rows)
 {
 	int r;
 
 	do
 		r = next_row(s, rows);
-	while (r == 1 && is_blank(&rows->row));
+	while (r == 1 && slice_trim(buf_slice(&rows->row.bytes)).len == 0);
 	for (size_t i = 0; r == 1 && !rows->is_plain && i < rows->row.n; i++)
 		if (source_require_text(s, csv_cell(&rows->row, i)) != 0)
 			return KV_EDATA;
@@ -453,18 +448,13 @@ static int begin_typed(struct source *s, struct csv *c)
 
 /* ---- values ---- */
 
-static void quote_names(struct csv *c)
+static void write_object(struct csv *c)
 {
 	for (size_t i = c->members.n; i < c->header.columns; i++) {
 		json_write_string(&c->members.bytes,
 				  csv_cell(&c->header.names, i));
 		csv_row_add(&c->members, slice_str(":"));
 	}
-}
-
-static void write_object(struct csv *c)
-{
-	quote_names(c);
 	buf_clear(&c->object);
 	buf_append_char(&c->object, '{');
 	for (size_t i = 0; i < c->header.columns; i++) {
