@@ -67,7 +67,7 @@ struct load {
 /* A smaller batch is not worth a round trip to learn the limit. */
 #define UNCHECKED_BYTES (64u << 20)
 
-/* The limit of a store's atomic write, and the least that it adds to a key. */
+/* The limit of a write to a directory, and the least that it adds to a key. */
 #define WRITE_MIB 1152u
 #define KEY_OVERHEAD 24u
 
@@ -188,7 +188,8 @@ static int admit_bytes(struct load *l, uint64_t bytes, uint64_t on_disk)
 {
 	const char *hint = l->options->replace == NULL ? " (use --chunk)" : "";
 
-	if (on_disk > (uint64_t)WRITE_MIB << 20)
+	if (on_disk > WRITE_MIB << 20 &&
+	    open_admit_item(l->where, JSON_LIST_MAX) == 0)
 		return err_set(KV_ETOOBIG,
 			       "one atomic write is limited to %u MiB%s",
 			       WRITE_MIB, hint);
