@@ -86,9 +86,8 @@ static int begin(struct source *s, struct csv *c)
 		r = csv_header_parse(s, &c->header);
 	if (r == 0)
 		r = csv_layout_find(s, &c->header.names, &c->layout);
-	if (r != 0)
-		return r;
-	r = csv_rows_open(&c->rows, c->layout.dialect);
+	if (r == 0)
+		r = csv_rows_open(&c->rows, c->layout.dialect);
 	if (r != 0 || !c->layout.has_header)
 		return r;
 	r = next_filled_row(s, &c->rows);

@@ -52,8 +52,7 @@ static int take_sample(struct source *s, struct sample *out)
 		r = text_find(&s->in, '\n', len, SAMPLE_BYTES, &len);
 		len += r == 1;
 	}
-	out->text = slice_of(text_unread(&s->in).data,
-			     len < SAMPLE_BYTES ? len : SAMPLE_BYTES);
+	out->text = slice_of(text_unread(&s->in).data, MIN(len, SAMPLE_BYTES));
 	out->unquoted = s->options->unquoted;
 	out->is_whole = r == 0 && len <= SAMPLE_BYTES;
 	return r < 0 ? r : 0;

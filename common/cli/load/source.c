@@ -20,9 +20,10 @@
 
 /* ---- messages ---- */
 
-static int set_message(const struct source *s, const char *label, uint64_t line,
-		       int code, const char *what)
+int source_fail_at(const struct source *s, uint64_t line, int code,
+		   const char *what)
 {
+	const char *label = code == 0 ? "warning: " : "";
 	char text[ERR_TEXT_MAX];
 
 	snprintf(text, sizeof(text), "%s", what);
@@ -31,12 +32,6 @@ static int set_message(const struct source *s, const char *label, uint64_t line,
 	return err_set(code, "%s%s %" PRIu64 " of %s: %s", label,
 		       s->options->format == INPUT_NUL ? "record" : "line",
 		       line, s->in.name, text);
-}
-
-int source_fail_at(const struct source *s, uint64_t line, int code,
-		   const char *what)
-{
-	return set_message(s, "", line, code, what);
 }
 
 int source_fail(const struct source *s, int code, const char *fmt, ...)
@@ -74,7 +69,7 @@ void source_warn(struct source *s, enum warning kind, const char *fmt, ...)
 	va_start(args, fmt);
 	vsnprintf(what, sizeof(what), fmt, args);
 	va_end(args);
-	set_message(s, "warning: ", s->line, 0, what);
+	source_fail_at(s, s->line, 0, what);
 	s->options->warn();
 }
 

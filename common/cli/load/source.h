@@ -68,7 +68,7 @@ struct format {
 extern const struct format format_tsv, format_raw, format_nul, format_csv,
 	format_env, format_json, format_object, format_consul, format_etcd;
 
-/* Both return `code`. The arguments may include err_text(). */
+/* Both return `code`; 0 is a warning. The arguments may include err_text(). */
 int source_fail(const struct source *s, int code, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 int source_fail_at(const struct source *s, uint64_t line, int code,
