@@ -303,7 +303,7 @@ static void suggest_chunks(struct load *l)
 }
 
 /* Whether `old` has all members of the row, but for as many as have --type. */
-static bool is_retyped(struct slice old, struct slice row, size_t types)
+static bool is_same_row(struct slice old, struct slice row, size_t types)
 {
 	const char *at = row.data + 1, *last = row.data + row.len - 1, *end;
 	size_t changed = 0;
@@ -313,7 +313,7 @@ static bool is_retyped(struct slice old, struct slice row, size_t types)
 		end = end != NULL ? end : last;
 		changed += !memmem(old.data, old.len, at, (size_t)(end - at));
 	}
-	return types != 0 && changed <= types;
+	return types != 0 ? changed <= types : slice_eq(old, row);
 }
 
 /* Every import numbers its rows from 1. The same file may be loaded again, and
@@ -334,8 +334,7 @@ static int warn_of_overwrite(struct load *l)
 	r = client_ask(l->db, &req, &reply);
 	for (size_t i = 0; r == 0 && i < MIN(req.nkeys, reply.nitems); i++) {
 		if (!reply.items[i].found ||
-		    slice_eq(reply.items[i].value, rows[i].value) ||
-		    is_retyped(reply.items[i].value, rows[i].value, types))
+		    is_same_row(reply.items[i].value, rows[i].value, types))
 			continue;
 		progress_erase(&l->progress);
 		err_set(0,
@@ -574,10 +573,7 @@ static int load_checked(struct load *l)
 static int load_fd(const struct kv_options *where, int fd, const char *name,
 		   const struct bulk_options *options, uint64_t *count)
 {
-	struct load l = {
-		.where = where,
-		.options = options,
-	};
+	struct load l = {.where = where, .options = options};
 	uint64_t size = fd >= 0 ? input_bytes_left(fd) : 0;
 	int r = reader_open(&l.reader, fd, name, &options->input);
 

@@ -39,29 +39,25 @@ size_t csv_column(const struct csv_row *row, struct slice name)
 	return similar;
 }
 
-static int refuse_column(struct source *s, const struct csv_row *header,
-			 struct slice name)
+int csv_header_find(struct source *s, const struct csv_header *h,
+		    struct slice name, size_t *column)
 {
 	char shown[EXCERPT_MAX];
 	struct buf names = {0};
 	int r;
 
-	for (size_t i = 0; i < header->n && names.len < ERR_TEXT_MAX / 2; i++)
+	*column = csv_column(&h->names, name);
+	if (*column != h->columns)
+		return 0;
+	for (size_t i = 0; i < h->names.n && names.len < ERR_TEXT_MAX / 2; i++)
 		buf_printf(&names, "%s'%s'", i != 0 ? ", " : "",
-			   excerpt(csv_cell(header, i), shown));
+			   excerpt(csv_cell(&h->names, i), shown));
 	r = source_fail(s, KV_EDATA,
 			"the header has no column '%.*s', only %.*s",
 			(int)name.len, name.data, (int)names.len,
 			names.len != 0 ? names.data : "");
 	buf_release(&names);
 	return r;
-}
-
-int csv_header_find(struct source *s, const struct csv_header *h,
-		    struct slice name, size_t *column)
-{
-	*column = csv_column(&h->names, name);
-	return *column == h->columns ? refuse_column(s, &h->names, name) : 0;
 }
 
 /* ---- reading it ---- */

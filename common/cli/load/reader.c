@@ -23,15 +23,7 @@
 #define SEEN_MAX 500000u
 
 /* A change stream is read through reader_changes(). */
-static int next_of_changes(struct source *s, void *state, struct change *out)
-{
-	(void)state;
-	(void)out;
-	return err_set(KV_EDATA, "%s is a change stream, not records",
-		       s->in.name);
-}
-
-static const struct format format_changes = {0, next_of_changes, NULL};
+static const struct format format_changes = {0};
 
 static const struct {
 	const char *name;
@@ -250,7 +242,11 @@ static void warn_of_duplicates(struct reader *r)
 int reader_next(struct reader *r, struct change *out)
 {
 	struct source *s = &r->source;
-	int code = formats[r->format].parser->next(s, r->state, out);
+	int code = r->format == INPUT_CHANGES
+			   ? err_set(KV_EDATA,
+				     "%s is a change stream, not records",
+				     s->in.name)
+			   : formats[r->format].parser->next(s, r->state, out);
 
 	if (code == 1 && out->key.len == 0)
 		code = source_fail(s, KV_EDATA, "the key is empty");
