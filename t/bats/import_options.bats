@@ -51,7 +51,7 @@ warns() {
 }
 
 @test "spaces and tabs after a closing quote are dropped" {
-	for d in , ';' '|' '\t'; do
+	for d in ',' ';' '|' '\t'; do
 		for blank in '\t' ' ' ' \t '; do
 			[[ $blank != *"$d"* ]] || continue
 			silent "a${d}b\n\"x \"$blank$d\"y\"$blank" --delimiter "$(printf %b "$d")"

@@ -34,10 +34,9 @@ enum { CSV_SPACE_AFTER = 1, CSV_TAB_AFTER = 2, CSV_STRAY_QUOTE = 4 };
 
 struct csv_rows {
 	struct csv_parser parser;
-	bool is_open;
+	bool is_open, complete;
 	struct csv_row row;
 	enum csv_padding padding;
-	bool complete;
 	bool is_plain;	/* the row is known to be ASCII, without NUL */
 	unsigned flaws; /* of the quoting in the row */
 	size_t fed;	/* bytes of the row */
