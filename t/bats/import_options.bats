@@ -137,7 +137,9 @@ warns() {
 	refute_output --partial title
 }
 
-@test "the name of the key's column may be a number" {
+@test "a record that matches a numeric --key is reported" {
+	run -0 kv-set --bulk --format csv --key 1 <<<$'1,York\n2,Hull'
+	assert_output --partial 'looks like a record'
 	for header in 1,2,id 1,2,0 ,1,0 city,n,2026; do
 		run -0 kv-set --bulk --format csv --key ${header##*,} <<<"$header"$'\n2,Hull,3'
 		assert_output ''
@@ -174,6 +176,8 @@ warns() {
 	run -0 import "$january" --numbers --type day=mdy --type sum=decimal-comma
 	assert_output ''
 	run -0 import 'day,payee,sum\n2/2/2026,Bakery,3\n' --numbers --type day=mdy --type sum=decimal-comma
+	assert_output --partial 'earlier import'
+	run -0 import 'day\n3/2/2026\n' --numbers --type day=mdy
 	assert_output --partial 'earlier import'
 }
 

@@ -302,18 +302,20 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
-/* Whether `old` has all members of the row, but for as many as have --type. */
+/* Whether `old` has all members of the row, but for as many as have --type, and
+ * at least one. */
 static bool is_same_row(struct slice old, struct slice row, size_t types)
 {
 	const char *at = row.data + 1, *last = row.data + row.len - 1, *end;
-	size_t changed = 0;
+	size_t changed = 0, n = 0;
 
-	for (; at < last && changed <= types; at = end + 1) {
+	for (; at < last && changed <= types; at = end + 1, n++) {
 		end = memmem(at, (size_t)(last - at), ",\"", 2);
 		end = end != NULL ? end : last;
 		changed += !memmem(old.data, old.len, at, (size_t)(end - at));
 	}
-	return types != 0 ? changed <= types : slice_eq(old, row);
+	return slice_eq(old, row) ||
+	       (types != 0 && changed <= types && changed < n);
 }
 
 /* Every import numbers its rows from 1. The same file may be loaded again, and

@@ -9,6 +9,7 @@
 #include "cli/sheet/column.h"
 #include "proto/json/json.h"
 
+#include <bsd/stdlib.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -76,6 +77,14 @@ static int next_filled_row(struct source *s, struct csv_rows *rows)
 	return r;
 }
 
+/* "--key 1" may be meant as the first column, and have matched a record. */
+static bool key_is_position(const struct source *s, const struct csv_header *h)
+{
+	const char *key = s->options->key_column;
+
+	return key != NULL && strtonum(key, 1, (long long)h->columns, NULL);
+}
+
 static int begin(struct source *s, struct csv *c)
 {
 	int r = 0;
@@ -94,7 +103,7 @@ static int begin(struct source *s, struct csv *c)
 	if (r != 1)
 		return r;
 	r = csv_header_take(s, &c->header, &c->rows.row);
-	if (r == 0 && c->layout.is_guess)
+	if (r == 0 && (c->layout.is_guess || key_is_position(s, &c->header)))
 		csv_header_doubt(s, &c->header, c->layout.header_has_data);
 	return r;
 }
