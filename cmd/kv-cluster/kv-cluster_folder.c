@@ -102,10 +102,7 @@ int folder_create(struct folder *f, const char *path)
 
 int folder_error(int code, const struct folder *f, const char *name)
 {
-	char why[ERR_TEXT_MAX];
-
-	snprintf(why, sizeof(why), "%s", err_text());
-	return err_set(code, "'%s': %s", folder_path(f, name).text, why);
+	return err_set(code, "'%s': %s", folder_path(f, name).text, err_text());
 }
 
 int folder_read_words(const struct folder *f, const char *name,

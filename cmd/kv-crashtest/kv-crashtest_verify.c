@@ -25,11 +25,8 @@ static int read_history(FILE *file, const char *name, struct history *h)
 		r = history_read_line(h, slice_of(line, (size_t)n));
 	}
 	if (r != 0) {
-		char why[ERR_TEXT_MAX];
-
-		snprintf(why, sizeof(why), "%s", err_text());
 		(void)err_set(r, "'%s' line %" PRIu64 ": %s", name, number,
-			      why);
+			      err_text());
 	} else if (ferror(file)) {
 		r = err_sys(errno, "cannot read '%s'", name);
 	}

@@ -48,15 +48,12 @@ static int print_group(void *arg, const struct kv_group *group)
 /* Pages would come from different snapshots, so they are the user's choice. */
 static int explain_reply_limit(void)
 {
-	char why[ERR_TEXT_MAX];
-
-	snprintf(why, sizeof(why), "%s", err_text());
 	return err_set(
 		KV_ETOOBIG,
 		"%s: --columns fetches whole values, so split the search "
 		"with --where or --prefix, or page with --limit and "
 		"--offset while nothing writes",
-		why);
+		err_text());
 }
 
 static int search(struct search_command *job, kv *db, uint64_t *total)

@@ -206,10 +206,7 @@ static bool file_is_due(const struct capture *c)
 
 static void warn_because(const struct capture *c, const char *consequence)
 {
-	char why[ERR_TEXT_MAX];
-
-	snprintf(why, sizeof(why), "%s", err_text());
-	err_set(0, "warning: %s; %s", why, consequence);
+	err_set(0, "warning: %s; %s", err_text(), consequence);
 	warn(c);
 }
 

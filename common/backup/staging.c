@@ -77,7 +77,6 @@ void staging_close(struct staging *s)
 static int replace_link(struct archive *a, struct archive_member base,
 			char *staged)
 {
-	char why[ERR_TEXT_MAX];
 	int r = fs_sync_dir(a->fs, a->dir);
 
 	r = r == 0 ? archive_remove_before(a, base.number)
@@ -89,11 +88,10 @@ static int replace_link(struct archive *a, struct archive_member base,
 		(void)rmdir(dirname(staged));
 		return 0;
 	}
-	snprintf(why, sizeof(why), "%s", err_text());
 	return err_set(r,
 		       "%s; the archive needs '%s' until kv-backup has "
 		       "written to it again",
-		       why, staged);
+		       err_text(), staged);
 }
 
 static int add_link(const struct archive *a, const char *staged,

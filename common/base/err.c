@@ -36,11 +36,13 @@ static size_t result_row(int code)
 
 int err_set(int code, const char *fmt, ...)
 {
+	char text[ERR_TEXT_MAX];
 	va_list ap;
 
 	va_start(ap, fmt);
-	vsnprintf(err_kept, sizeof(err_kept), fmt, ap);
+	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
+	memcpy(err_kept, text, strlen(text) + 1);
 	return err_because(CAUSE_NONE, code);
 }
 

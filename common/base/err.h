@@ -18,7 +18,8 @@
 /* Room for one sentence, its end included; longer ones are cut. */
 #define ERR_TEXT_MAX 512
 
-/* Keeps the sentence for this thread; returns `code`. */
+/* Keeps the sentence for this thread; returns `code`. The arguments may include
+ * err_text(). */
 int err_set(int code, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 

@@ -18,7 +18,6 @@
 
 static int parse(const char *name, struct slice text, struct buf *vector)
 {
-	char why[ERR_TEXT_MAX];
 	int r = text.len <= TEXT_MAX
 			? json_vector_parse(text, vector)
 			: err_set(KV_ETOOBIG,
@@ -26,8 +25,7 @@ static int parse(const char *name, struct slice text, struct buf *vector)
 
 	if (r == 0)
 		return 0;
-	snprintf(why, sizeof(why), "%s", err_text());
-	return err_set(r, "%s: %s", name, why);
+	return err_set(r, "%s: %s", name, err_text());
 }
 
 int vector_file_read(const char *path, struct buf *vector)

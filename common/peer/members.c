@@ -239,16 +239,14 @@ static size_t trim(const char **text, size_t len)
 static int parse_lines(struct members *m, const char *text, const char *path)
 {
 	unsigned number = 1;
-	char why[ERR_TEXT_MAX];
 
 	for (; *text != '\0'; number++) {
 		const char *line = text, *end = text + strcspn(text, "\n");
 		size_t len = trim(&line, strcspn(text, "#\n"));
 
 		if (len != 0 && add_text(m, line, len) != 0) {
-			snprintf(why, sizeof(why), "%s", err_text());
 			return err_set(KV_EUSAGE, "'%s' line %u: %s", path,
-				       number, why);
+				       number, err_text());
 		}
 		text = *end == '\n' ? end + 1 : end;
 	}

@@ -424,15 +424,13 @@ static int attempt(struct redis_link *l, struct resp_reply *reply)
 int redis_back_off(const struct redis_link *l, struct redis_retry *retry)
 {
 	uint64_t now_ms = clock_monotonic_ms(), pause_ms;
-	char text[ERR_TEXT_MAX];
 
 	if (retry->deadline_ms == 0)
 		*retry = (struct redis_retry){now_ms + l->timeout_ms,
 					      {.next_ms = 5, .max_ms = 500}};
 	if (now_ms >= retry->deadline_ms) {
-		snprintf(text, sizeof(text), "%s", err_text());
 		return err_set(KV_EUNAVAILABLE, "%s (retried until --timeout)",
-			       text);
+			       err_text());
 	}
 	pause_ms = backoff_next(&retry->pause);
 	poll(NULL, 0, (int)MIN(pause_ms, retry->deadline_ms - now_ms));

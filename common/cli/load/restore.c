@@ -87,14 +87,11 @@ static bool looks_generated(struct slice key)
 
 static void warn_unreadable(struct restore *r)
 {
-	char cause[ERR_TEXT_MAX];
-
 	if (r->warned_unreadable)
 		return;
 	r->warned_unreadable = true;
-	snprintf(cause, sizeof(cause), "%s", err_text());
 	err_set(0, "warning: cannot check whether the dump overwrites jobs: %s",
-		cause);
+		err_text());
 	r->warn();
 }
 

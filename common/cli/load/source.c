@@ -111,7 +111,6 @@ int source_require_text(const struct source *s, struct slice text)
 static int spool_to_memory(const struct source *s, int *spool)
 {
 	int memory = memfd_create("input", MFD_CLOEXEC), r;
-	char why[ERR_TEXT_MAX];
 	off_t copied = 0;
 	ssize_t n = memory < 0 ? -1 : *spool >= 0;
 
@@ -126,8 +125,8 @@ static int spool_to_memory(const struct source *s, int *spool)
 	if (*spool >= 0)
 		close(*spool);
 	*spool = memory;
-	snprintf(why, sizeof(why), "%s", err_text());
-	err_set(0, "warning: keeping all of %s in memory: %s", s->in.name, why);
+	err_set(0, "warning: keeping all of %s in memory: %s", s->in.name,
+		err_text());
 	if (s->options->warn != NULL)
 		s->options->warn();
 	return 0;

@@ -22,12 +22,10 @@ struct answer {
 /* Keeps the text that is set, and says what it is about. */
 static int not_understood(int code)
 {
-	char text[ERR_TEXT_MAX];
-
 	if (code == KV_ENOMEM)
 		return code;
-	snprintf(text, sizeof(text), "%s", err_text());
-	return err_set(KV_EPROTO, "invalid reply from the server: %s", text);
+	return err_set(KV_EPROTO, "invalid reply from the server: %s",
+		       err_text());
 }
 
 static int demand(const struct json_fields *f, field_set fields)

@@ -602,7 +602,6 @@ void tracking_catch_up(struct session *s)
 int tracking_open(struct hub *hub)
 {
 	struct tracker *t = hub->tracker;
-	char why[ERR_TEXT_MAX];
 
 	if (t == NULL) {
 		t = malloc(sizeof(*t));
@@ -621,8 +620,8 @@ int tracking_open(struct hub *hub)
 	}
 	if (t->changes.state != CHANGES_CLOSED || step(hub) != KV_EUSAGE)
 		return 0;
-	snprintf(why, sizeof(why), "%s", err_text());
-	return err_set(KV_EUSAGE, "turn off client-side caching: %s", why);
+	return err_set(KV_EUSAGE, "turn off client-side caching: %s",
+		       err_text());
 }
 
 static void begin(struct session *s, const struct resp_tracking *wants)
