@@ -181,6 +181,12 @@ warns() {
 	assert_output --partial 'earlier import'
 }
 
+@test "one column in common does not make it the same file" {
+	import 'account,day,payee\nGiro,1/2/2026,Tram\n' --numbers --type day=mdy
+	run -0 import 'account,day,payee\nGiro,2/2/2026,Bakery\n' --numbers --type day=mdy
+	assert_output --partial 'earlier import'
+}
+
 @test "a user who may not read such rows can still import" {
 	unset KV_DIR
 	umask 077

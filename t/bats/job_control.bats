@@ -109,6 +109,23 @@ like_flock() {
 		{ until [ -e paging ]; do :; done; exec $lock sh job; } | ./less'
 }
 
+@test "a pager of standard error alone has the terminal first" {
+	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command" >&2' >job
+	printf '#!/bin/sh\n: >paging; cat\n' >less
+	chmod +x less
+	like_flock 0 'not with the command' x sh -c 'rm -f paging
+		{ until [ -e paging ]; do :; done; exec $lock sh job 2>&1 >out; } | ./less'
+}
+
+# In its own session, the command could only get a ^C that is forwarded. SIGUSR1
+# takes the same way after it.
+@test "--foreground does not repeat a ^C to the command" {
+	echo 'trap "echo spared; exit" USR1; echo ready ready; while :; do sleep 0.01; done' >job
+	run env --default-signal "$tests/terminal" 24 80 ready $'\3' sh -c 'trap "kill -USR1 \$!" INT
+		env --default-signal kv-lock --foreground name setsid sh job & wait; wait' 3>&-
+	assert_output --partial spared
+}
+
 @test "^C reaches the script, whatever the command makes of it" {
 	echo 'trap "exit $1" INT; echo ready ready; read -r _' >job
 	like_flock 3 cancelled $'\3' bash -c 'trap "echo cancelled; exit 3" INT; $lock sh job 0; exit 0'

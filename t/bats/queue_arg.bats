@@ -184,6 +184,13 @@ on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 	assert_output --partial '\nresult\r\n'
 }
 
+@test "--progress prints at most one such line a second" {
+	add 0.1 0.1 0.1 0.1 0.1 0.1
+	began=$SECONDS
+	run -0 on_terminal 'kv-queue work --progress --arg q: sleep | cat'
+	assert [ "$(grep -o running <<<"$output" | wc -l)" -le $((SECONDS - began + 1)) ]
+}
+
 @test "--progress draws no line from the background" {
 	add 0.3
 	run -0 on_terminal 'set -m; kv-queue work --progress --arg q: sleep & wait $!'
