@@ -66,6 +66,8 @@ static int order_node(struct cluster_job *job, enum cluster_order_kind kind)
 	struct cluster_order order = {
 		.kind = kind,
 		.node = slice_str(job->operand),
+		.address = slice_str(kind == CLUSTER_UPDATE ? CLUSTER_REPAIRED
+							    : ""),
 	};
 	bool fills = kind == CLUSTER_REPAIR;
 	int r = cluster_need_node(job);
@@ -260,9 +262,9 @@ int cluster_repair(struct cluster_job *job, struct out *out)
 			      members_find_name(&job->members, job->operand));
 	if (r == 0)
 		r = cluster_await_node(job, job->operand);
-	/* The leader that has finished it has not reported that. */
+	/* No leader has reported it; see CLUSTER_REPAIRED. */
 	if (r == 0 && w.deadline_ms != 0 && was_repaired(job))
-		(void)order_node(job, CLUSTER_REPAIR);
+		(void)order_node(job, CLUSTER_UPDATE);
 	if (r == 0)
 		buf_printf(&out->buf, "%s repaired\n", job->operand);
 	return r;

@@ -97,7 +97,7 @@ struct copy_wait {
 	struct node_status last; /* when it advanced */
 	uint64_t done;		 /* bytes then */
 	int64_t left;
-	bool has_risen, is_shown;
+	bool is_shown;
 };
 /* Takes a new status, and shows the progress on a terminal. KV_ETIMEOUT. */
 int copy_wait_step(struct copy_wait *w, const struct cluster_status *status);

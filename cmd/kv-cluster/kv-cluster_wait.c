@@ -100,26 +100,21 @@ static int explain_timeout(const struct copy_wait *w,
 		w->job->timeout_ms / 1000, why);
 }
 
-/* A copy that starts over for ever must time out, so only a new high of the
- * bytes copied counts, or a new low of those left. They are counted anew at
- * each leader, identity and log entry, and first fall while the node is erased.
- */
+/* A copy that starts over for ever must time out, so only a new low of the
+ * bytes left counts, or a new high of a snapshot's. They are counted anew at
+ * each leader, identity, log entry and key that anti-entropy brings. */
 static bool has_advanced(struct copy_wait *w,
 			 const struct cluster_status *status,
 			 const struct node_status *node)
 {
 	uint64_t done, total;
-	bool is_new = node->term != w->last.term ||
-		      strcmp(node->id, w->last.id) != 0 ||
-		      (!status->masterless && node->applied != w->last.applied);
 
-	if (!status_copy(status, node, &done, &total))
+	if (!status_copy(status, node, &done, &total) ||
+	    ((int64_t)(total - done) >= w->left &&
+	     (status->masterless || done <= w->done) &&
+	     node->term == w->last.term && node->applied == w->last.applied &&
+	     node->swept == w->last.swept && strcmp(node->id, w->last.id) == 0))
 		return false;
-	if (!w->has_risen)
-		w->done = MIN(w->done, done);
-	if (!is_new && done <= w->done && (int64_t)(total - done) >= w->left)
-		return false;
-	w->has_risen = !is_new;
 	w->done = done;
 	w->left = (int64_t)(total - done);
 	w->last = *node;

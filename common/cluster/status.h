@@ -50,7 +50,7 @@ struct node_status {
 						 taking part fully */
 	char release[STATUS_RELEASE_MAX];     /* "0.2.0" */
 	char id[STATUS_ID_MAX];		      /* changes when it is erased */
-	uint64_t live_bytes, incoming_bytes;
+	uint64_t live_bytes, incoming_bytes, swept;
 	uint64_t pid, term, last, applied, committed;
 	uint64_t uptime_seconds, disk_bytes, keys;
 	/* A majority is there and answers it; where one leads: and it does. */

@@ -62,6 +62,10 @@ enum cluster_order_kind {
 			     order that is obeyed only if the server allows it */
 };
 
+/* As the address of an update: the client has seen the node's repair finish.
+ * Every release refuses that order, so it can erase nothing. */
+#define CLUSTER_REPAIRED "repaired"
+
 struct cluster_order {
 	enum cluster_order_kind kind;
 	struct slice node;

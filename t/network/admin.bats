@@ -69,15 +69,28 @@ abandon_and_repeat() {
 	((SECONDS > 30))
 }
 
-# bats test_tags=full
-@test "also if erasing the node takes a moment, and the store grows meanwhile" {
-	start_nodes 3 --mode masterless
+# begin_long_repair MODE SECONDS - of a store that takes a moment to erase.
+begin_long_repair() {
+	start_nodes 3 --mode "$1"
+	[ "$1" != raft ] || eventually on 4 kv-cluster transfer n1
 	seq 250000 | sed 's/$/\tv/' | on 4 kv-set --bulk --chunk 1000
 	eventually node_of n3 '.keys == 250000'
 	thin_links_to 3 2000
-	on 4 timeout 45 kv-cluster repair n3 3>&- &
+	on 4 timeout "$2" kv-cluster repair n3 3>&- &
 	repair=$!
-	eventually node_of n3 '.copied_bytes != null and .keys > 0 and .keys < 100000'
+	eventually node_of n3 '.copied_bytes > 1000 and .copied_bytes < 5000000'
+}
+
+# bats test_tags=full
+@test "also if erasing the node takes a moment" {
+	begin_long_repair masterless 40
+	wait $repair || status=$?
+	assert_equal "$status" 124
+}
+
+# bats test_tags=full
+@test "also if the store grows meanwhile" {
+	begin_long_repair raft 40
 	text 30000000 | fold -w 10000 | sed = | sed 'N; s/\n/x\t/' | on 4 kv-set --bulk --chunk 30
 	wait $repair || status=$?
 	assert_equal "$status" 124

@@ -793,6 +793,16 @@ static void cancel_join(struct primary *p, const struct admin_command *next)
 			  why);
 }
 
+static void acknowledge_repair(struct primary *p, const struct request *req,
+			       const struct member *m)
+{
+	if (req->order.kind == CLUSTER_UPDATE &&
+	    slice_eq(req->order.address, slice_str(CLUSTER_REPAIRED)) &&
+	    members_find_name(primary_members(p), m->name) != NULL &&
+	    !primary_is_busy(p))
+		write_record(p, REPAIRED_KEY, m, CHANGE_DELETE);
+}
+
 void primary_admin(struct primary *p, const struct request *req,
 		   coord_reply_fn *fn, void *arg)
 {
@@ -819,6 +829,7 @@ void primary_admin(struct primary *p, const struct request *req,
 	    (command.kind == CLUSTER_REMOVE || command.kind == CLUSTER_REPAIR))
 		r = step_aside(p, &command);
 	if (r != 0) {
+		acknowledge_repair(p, req, &command.member);
 		request_refuse(req, fn, arg, r, "%s", err_text());
 		return;
 	}

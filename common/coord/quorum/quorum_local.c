@@ -591,6 +591,7 @@ static int take_one(struct taking *t, const struct change *c)
 	    c->tag <= q->marks.sealed && c->tag != have.tag)
 		return QUORUM_IS_CLOSED;
 	t->any = true;
+	q->sweep.brought += (t->flags & QUORUM_BY_SWEEP) != 0;
 	q->expiry.written += c->expires_ms != 0;
 	return add_change(t, c);
 }

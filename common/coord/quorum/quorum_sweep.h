@@ -48,7 +48,8 @@ struct sweep {
 	unsigned heard[2];	 /* members that were up then */
 	uint64_t marked_ms;
 	uint64_t last_pass;
-	uint64_t passes; /* that were ended */
+	uint64_t passes;  /* that were ended */
+	uint64_t brought; /* keys, to this node */
 	uint64_t fence;
 	uint64_t sealed;
 	unsigned members; /* that take part */

@@ -137,6 +137,8 @@ static struct command submit(enum cluster_order_kind kind, unsigned about)
 
 	if (kind == CLUSTER_ADD)
 		req.order.address = slice_str(n->address);
+	if (kind == CLUSTER_UPDATE)
+		req.order.address = slice_str(CLUSTER_REPAIRED);
 	sim_log(net, "command %d about n%u", kind, about);
 	c.op = sim_submit(net, c.via, &req);
 	return c;
@@ -325,8 +327,29 @@ static void repeat_a_repair(unsigned members)
 	CHECK(member(node)->id != id);
 }
 
+/* Several clients may do so, and none of them erases the node. */
+static void acknowledge_a_repair(unsigned members)
+{
+	unsigned node = voter(0);
+	uint64_t id;
+
+	(void)members;
+	begin_and_abandon(CLUSTER_REPAIR, node);
+	id = member(node)->id;
+	finish_copies();
+	transfer_to(voter(0) != node ? voter(0) : voter(1));
+	CHECK_INT(insist(CLUSTER_UPDATE, node)->code, KV_EUSAGE);
+	CHECK_INT(insist(CLUSTER_UPDATE, node)->code, KV_EUSAGE);
+	pass(3000);
+	CHECK(member(node)->id == id);
+	model.of[node].is_unreported = false;
+	check_succeeds(CLUSTER_REPAIR, node);
+	CHECK(member(node)->id != id);
+}
+
 static void a_repeated_repair_resumes(void)
 {
+	in_each_cluster(acknowledge_a_repair);
 	in_each_cluster(repeat_a_repair);
 }
 
