@@ -53,8 +53,8 @@ struct reaper_shared {
 struct tree {
 	const struct reaper_command *how;
 	struct reaper_shared *shared;
-	pid_t caller, command;
-	pid_t witness; /* 0: none */
+	pid_t caller, group, command; /* the group is the caller's */
+	pid_t witness;		      /* 0: none */
 	timer_t timer;
 	uint64_t grace_end_ms; /* UINT64_MAX: the grace period has not begun */
 	bool stopped, exited;  /* the command; it was reaped */
@@ -247,6 +247,17 @@ static uint64_t deadline_of(const struct tree *t)
 	return t->how->deadline_ms != NULL ? *t->how->deadline_ms : UINT64_MAX;
 }
 
+/* For a caller that was killed. */
+static void return_terminal(const struct tree *t)
+{
+	int fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+	if (tcgetpgrp(fd) == t->command && tcsetpgrp(fd, t->group) == 0)
+		kill(-t->group, SIGCONT);
+	if (fd >= 0)
+		close(fd);
+}
+
 /* Sends the signals that are due. Returns when to call it again. */
 static uint64_t enforce(struct tree *t)
 {
@@ -255,6 +266,8 @@ static uint64_t enforce(struct tree *t)
 
 	if (now >= deadline)
 		t->shared->expired = true;
+	if (getppid() != t->caller && t->how->on_terminal)
+		return_terminal(t);
 	if (t->shared->expired || t->shared->goal == KILL ||
 	    now >= t->grace_end_ms || getppid() != t->caller) {
 		signal_command(t, SIGKILL);
@@ -335,6 +348,7 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 			mmap(NULL, sizeof(*rp->shared), PROT_READ | PROT_WRITE,
 			     MAP_SHARED | MAP_ANONYMOUS, -1, 0),
 		.caller = getpid(),
+		.group = getpgrp(),
 		.grace_end_ms = UINT64_MAX,
 	};
 	int r;

@@ -117,6 +117,22 @@ like_flock() {
 		{ until [ -e paging ]; do :; done; exec $lock sh job 2>&1 >out; } | ./less'
 }
 
+@test "a session leader that goes on, and a worker that drains on ^C, keep the terminal" {
+	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command"' >job
+	sh prepare
+	for line in 'kv-lock name sh job </dev/null' 'kv-queue work --drain INT q: sh job'; do
+		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c "$line; exit" 3>&-
+		assert_output --partial 'not with the command'
+	done
+}
+
+@test "the caller gets the terminal back when kv-lock is killed" {
+	echo 'kill -KILL "$(cat pid)"; read -r _' >job
+	echo 'echo $$ >pid; exec kv-lock name sh job' >lock
+	run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+		'sh lock; until [ "$(ps -o tpgid= -p $$)" -eq $$ ]; do :; done' 3>&-
+}
+
 # In its own session, the command could only get a ^C that is forwarded. SIGUSR1
 # takes the same way after it.
 @test "--foreground does not repeat a ^C to the command" {

@@ -75,7 +75,9 @@ warnings() {
 }
 
 @test "and of nothing else" {
-	assert_equal "$(warnings grep -E 'a{1}' {})" 0
+	assert_equal "$(warnings grep -E 'a{1}| {2}' {})" 0
+	assert_equal "$(warnings rsync -e ssh 'host:{}' 'out/{/}')" 0
+	assert_equal "$(warnings sh -c 'awk "{print \$1}" "${0}"')" 0
 	assert_equal "$(warnings sh -c 'echo ${#} "${1}"' sh)" 0
 	assert_equal "$(warnings sh -c 'gzip "$0"')" 0
 	assert_equal "$(warnings sh -c 'cp "$0" "$1"' from)" 0

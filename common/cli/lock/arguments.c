@@ -124,7 +124,8 @@ static bool passes_job_to_shell(const struct each *each, char *const *argv)
 	bool is_appended = !any_has_placeholder(each, argv), takes_c = false;
 
 	for (; *argv != NULL && !is_one_of(*argv, " ssh "); argv++) {
-		if (!takes_c && is_one_of(*argv, SHELLS))
+		if (!takes_c &&
+		    (is_one_of(*argv, SHELLS) || is_one_of(*argv, " rsync ")))
 			return false;
 		takes_c = strcmp(*argv, "--") != 0 &&
 			  (takes_c || is_one_of(*argv, " su runuser script "));
@@ -150,7 +151,7 @@ static bool job_is_script_name(const struct each *each, char *const *argv)
 	if (script == NULL || *script == NULL ||
 	    (fnmatch("*$[1@*]*", *script, 0) != 0 &&
 	     fnmatch("*${[1@*]*", *script, 0) != 0) ||
-	    fnmatch("*$0*", *script, 0) == 0)
+	    fnmatch("*$?({)0*", *script, FNM_EXTMATCH) == 0)
 		return false;
 	return script[1] == NULL
 		       ? !any_has_placeholder(each, argv)
@@ -163,8 +164,8 @@ static bool has_unknown_placeholder(char *const *argv)
 	while (*++argv != NULL)
 		if (fnmatch("?(*[!$]){@(#|%|//|=*=)}*", *argv, FNM_EXTMATCH) ==
 			    0 ||
-		    fnmatch("?(*[-_=/ ]){[1-9]*([./])}*", *argv,
-			    FNM_EXTMATCH) == 0)
+		    fnmatch("?(*[-_=/]){[1-9]*([./])}*", *argv, FNM_EXTMATCH) ==
+			    0)
 			return true;
 	return false;
 }

@@ -46,17 +46,33 @@ static bool is_paged(void)
 					     "pager", "fzf",  "fzy",
 					     "peco",  "sk",   NULL};
 	uint64_t end = clock_monotonic_ms() + JOB_START_MS;
+	static int found = -1;
+	int fd = STDOUT_FILENO;
 	struct stat st;
-	int fd = STDOUT_FILENO, found;
 
 	while (fstat(fd, &st) != 0 ||
 	       !(S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
 		if (++fd > STDERR_FILENO)
 			return false;
-	while ((found = process_group_has(pagers)) < 0 &&
-	       clock_monotonic_ms() < end)
-		usleep(1000);
+	while (found < 0 && (found = process_group_has(pagers)) < 0)
+		if (clock_monotonic_ms() < end)
+			usleep(1000);
+		else
+			found = 0;
 	return found > 0;
+}
+
+/* Whether our caller goes on beside us, and cannot ask for the terminal. A
+ * script has the command of "&" ignore SIGINT; in "$(...)", that would get an
+ * error instead. A session leader is never stopped for using it. */
+static bool caller_keeps_it(void)
+{
+	struct stat st;
+
+	return getpgrp() != getpid() && !is_ignored(SIGTTIN) &&
+	       (is_ignored(SIGINT) ||
+		(getpgrp() == getsid(0) && !isatty(STDIN_FILENO) &&
+		 fstat(STDIN_FILENO, &st) == 0 && S_ISCHR(st.st_mode)));
 }
 
 static bool is_foreground(const struct terminal *t)
@@ -69,16 +85,12 @@ static bool is_stop(int sig)
 	return sig == SIGTSTP || sig == SIGTTIN || sig == SIGTTOU;
 }
 
-void terminal_begin(struct terminal *t, int fd, sigset_t *set)
+void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 {
 	*t = (struct terminal){.fd = fd};
 	if (fd < 0)
 		return;
-	/* A script that goes on after "&" has its command ignore SIGINT. In
-	 * "$(...)", that command would get an error instead of the terminal. */
-	t->is_shared = (getpgrp() != getpid() && is_ignored(SIGINT) &&
-			!is_ignored(SIGTTIN)) ||
-		       is_paged();
+	t->is_shared = needs_keys || caller_keeps_it() || is_paged();
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
 	sigaddset(set, SIGTTIN);

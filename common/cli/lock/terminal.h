@@ -6,8 +6,8 @@
  * group that is stopped for using it. Stops pass from either group to the
  * other, so that the shell sees one job.
  *
- * Our group keeps it at first if it has a known pager, or a script that goes
- * on.
+ * Our group keeps it at first if it has a known pager or a caller that goes
+ * on, or if we need ^C for ourselves.
  */
 #ifndef CLI_LOCK_TERMINAL_H
 #define CLI_LOCK_TERMINAL_H
@@ -31,7 +31,7 @@ int terminal_find(void);
 
 /* Adds the signals for terminal_on_signal() to `set`; the caller blocks them.
  */
-void terminal_begin(struct terminal *t, int fd, sigset_t *set);
+void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set);
 /* In the command's process, before it is executed. */
 void terminal_enter(const struct terminal *t);
 void terminal_reclaim(struct terminal *t, pid_t command);
