@@ -177,6 +177,8 @@ warns() {
 	assert_output ''
 	run -0 import 'day,payee,sum\n2/2/2026,Bakery,3\n' --numbers --type day=mdy --type sum=decimal-comma
 	assert_output --partial 'earlier import'
+	run -0 import 'day,payee,sum\n2/2/2026,Baker,3\n' --numbers --type day=mdy --type sum=decimal-comma
+	assert_output --partial 'earlier import'
 	run -0 import 'day\n3/2/2026\n' --numbers --type day=mdy
 	assert_output --partial 'earlier import'
 }

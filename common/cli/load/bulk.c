@@ -302,20 +302,35 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
-/* Whether `old` has all members of the row, but for as many as have --type, and
- * at least one. */
-static bool is_same_row(struct slice old, struct slice row, size_t types)
+static bool has_type(const struct reader_words *types, const char *member)
+{
+	for (size_t i = 0; i < types->n; i++) {
+		size_t len = strcspn(types->words[i], "=");
+
+		if (strncasecmp(member + 1, types->words[i], len) == 0 &&
+		    member[len + 1] == '"')
+			return true;
+	}
+	return false;
+}
+
+/* Whether `old` has all members of the row that have no --type, and there are
+ * some. */
+static bool is_same_row(struct slice old, struct slice row,
+			const struct reader_words *types)
 {
 	const char *at = row.data + 1, *last = row.data + row.len - 1, *end;
-	size_t changed = 0, n = 0;
+	bool any = false;
 
-	for (; at < last && changed <= types; at = end + 1, n++) {
+	for (; types->n != 0 && at < last; at = end + 1) {
 		end = memmem(at, (size_t)(last - at), ",\"", 2);
 		end = end != NULL ? end : last;
-		changed += !memmem(old.data, old.len, at, (size_t)(end - at));
+		if (!has_type(types, at) &&
+		    !(any = memmem(old.data, old.len, at, (size_t)(end - at)) !=
+			    NULL))
+			return false;
 	}
-	return slice_eq(old, row) ||
-	       (types != 0 && changed <= types && changed < n);
+	return any || slice_eq(old, row);
 }
 
 /* Every import numbers its rows from 1. The same file may be loaded again, and
@@ -323,7 +338,7 @@ static bool is_same_row(struct slice old, struct slice row, size_t types)
 static int warn_of_overwrite(struct load *l)
 {
 	const struct change *rows = l->batch.changes;
-	size_t types = l->options->input.types.n;
+	const struct reader_words *types = &l->options->input.types;
 	struct slice keys[SAMPLED_ROWS];
 	struct request req = {.op = OP_MGET,
 			      .keys = keys,
