@@ -18,7 +18,6 @@
  *	index_rank.c    counts and ranks
  *	index_cut.c     cutting out a range, pasting it back, freeing in steps
  *	index_compact.c moving nodes out of sparse slabs
- *	index_verify.c  the check of it all
  */
 #include "btree/index_node.h"
 

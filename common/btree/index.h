@@ -171,8 +171,4 @@ void index_compact(struct index *ix, size_t nodes);
  * of this piece or index alone. O(log n). */
 size_t index_footprint(const struct index *piece);
 
-/* Walks the whole tree and checks its order, counts and bounds; for tests.
- * NULL if sound, else what is wrong. */
-const char *index_verify(const struct index *ix);
-
 #endif

@@ -8,6 +8,7 @@
 
 #include "btree/index.h"
 #include "btree/index_node.h"
+#include "index_verify.h"
 #include "kv.h"
 #include "test.h"
 

@@ -3,6 +3,7 @@
  * model, under compaction, rollbacks, failed syncs and restarts; and the work
  * and memory that they take.
  */
+#include "../btree/index_verify.h"
 #include "check/simfs/simfs.h"
 #include "ops/ops.h"
 #include "salvage/salvage.h"

@@ -1,7 +1,10 @@
 /*
- * index_verify.c - the check of a whole tree, for tests: what every other part
+ * index_verify.h - the check of a whole tree: what every other part
  * relies on, said once more and independently.
  */
+#ifndef T_INDEX_VERIFY_H
+#define T_INDEX_VERIFY_H
+
 #include "btree/index_node.h"
 
 #include <stdlib.h>
@@ -149,7 +152,8 @@ static bool finger_is_a_path(const struct index *ix)
 	return nd != NULL && p->node[0] == nd;
 }
 
-const char *index_verify(const struct index *ix)
+/* NULL if sound, else what is wrong. */
+static inline const char *index_verify(const struct index *ix)
 {
 	struct walk walk = {0};
 	struct bounds all = {0};
@@ -182,3 +186,5 @@ const char *index_verify(const struct index *ix)
 		return "a long key was leaked";
 	return NULL;
 }
+
+#endif
