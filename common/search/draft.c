@@ -6,6 +6,7 @@
  * log (query/log_scan.h). An attribute of the directory counts such drafts, and
  * the third process builds the index.
  *
+ * An export or a sum of all rows reads each of them anyway, and does not count.
  * A filter under a prefix with few keys always reads only those.
  */
 #include "fs/attribute.h"
@@ -59,6 +60,12 @@ static bool count_draft(const struct secondary_home *home)
 	return may_draft;
 }
 
+static bool reads_all(const struct search_query *q)
+{
+	return q->nwhere == 0 &&
+	       (q->sum.data != NULL || (q->values && q->limit > UINT32_MAX));
+}
+
 bool draft_serves(struct engine *e, const struct search_query *q)
 {
 	struct draft *d = &e->draft;
@@ -69,7 +76,8 @@ bool draft_serves(struct engine *e, const struct search_query *q)
 		return true;
 	if (!e->standalone || !is_cheaper(e) || d->scan.passes >= PASSES_MAX)
 		return false;
-	d->is_counted = d->is_counted || count_draft(&e->setup.home);
+	d->is_counted =
+		d->is_counted || reads_all(q) || count_draft(&e->setup.home);
 	return d->is_counted;
 }
 

@@ -46,6 +46,10 @@ questions() {
 @test "the third filter builds the index, which gives the same answers" {
 	questions >drafted
 	first_filter -w n=1
+	for _ in 1 2; do
+		kv-search --columns n --sort n >/dev/null
+		kv-search --count-by u.c --sum n >/dev/null
+	done
 	kv-search -c -w n=2
 	run ! has_index
 	run -0 script -qec 'kv-search -c -w n=3' /dev/null </dev/null
