@@ -53,8 +53,10 @@ static inline bool slice_eq(struct slice a, struct slice b)
 static inline int slice_cmp(struct slice a, struct slice b)
 {
 	size_t n = a.len < b.len ? a.len : b.len;
-	int c = n ? memcmp(a.data, b.data, n) : 0;
+	int c = n ? (unsigned char)*a.data - (unsigned char)*b.data : 0;
 
+	if (c == 0 && n > 1)
+		c = memcmp(a.data, b.data, n);
 	if (c != 0)
 		return c;
 	return (a.len > b.len) - (a.len < b.len);

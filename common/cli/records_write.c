@@ -1,8 +1,8 @@
 /*
  * records_write.c - see records.h. vis(3) itself would ask the locale what is
  * printable, escape all text beyond ASCII in the C locale, and allocate for
- * each call; what is written here is a subset of its output, found by one
- * pass over a table, and read back by the same unvis(3).
+ * each call; what is written here is a subset of its output, found in one
+ * pass, and read back by the same unvis(3).
  */
 #include "cli/records.h"
 
@@ -14,48 +14,21 @@
 #include "proto/json/json_part.h"
 #include "proto/json/json_text.h"
 
-/* What each byte begins: text that stays, an escape, or a UTF-8 sequence of
- * so many bytes. */
-enum { ESCAPE = 0, PLAIN = 1, TWO = 2, THREE = 3, FOUR = 4 };
+#include <utf8proc.h>
 
-static const unsigned char byte_class[256] = {
-	[' ' ... '['] = PLAIN,	 [']' ... '~'] = PLAIN,	 [0xc2 ... 0xdf] = TWO,
-	[0xe0 ... 0xef] = THREE, [0xf0 ... 0xf4] = FOUR,
-};
-
-static bool is_continuation(unsigned char c)
+static inline bytes16 is_not_plain(bytes16 v)
 {
-	return (c & 0xc0) == 0x80;
+	return (v < ' ') | (v == '\\') | (v == 0x7f);
 }
 
-/*
- * The length of the well-formed UTF-8 sequence at s (table 3-7 of the Unicode
- * standard), or 0 if there is none or it is a control character: a terminal
- * may obey U+0080 to U+009F as it obeys ESC.
- */
+/* The length of the UTF-8 sequence at s, or 0 if it is ASCII, invalid or a
+ * control character: a terminal may obey U+0080 to U+009F as it obeys ESC. */
 static size_t text_sequence(const unsigned char *s, size_t left)
 {
-	size_t n = byte_class[s[0]];
+	utf8proc_int32_t c;
+	utf8proc_ssize_t n = utf8proc_iterate(s, (utf8proc_ssize_t)left, &c);
 
-	if (n < TWO || n > left)
-		return 0;
-	for (size_t i = 1; i < n; i++)
-		if (!is_continuation(s[i]))
-			return 0;
-	switch (s[0]) {
-	case 0xc2: /* C1 controls */
-		return s[1] >= 0xa0 ? n : 0;
-	case 0xe0: /* overlong */
-		return s[1] >= 0xa0 ? n : 0;
-	case 0xed: /* surrogates */
-		return s[1] <= 0x9f ? n : 0;
-	case 0xf0: /* overlong */
-		return s[1] >= 0x90 ? n : 0;
-	case 0xf4: /* beyond U+10FFFF */
-		return s[1] <= 0x8f ? n : 0;
-	default:
-		return n;
-	}
+	return n > 0 && c >= 0xa0 ? (size_t)n : 0;
 }
 
 #define ESCAPE_MAX 4u
@@ -95,17 +68,17 @@ void record_escape(struct buf *out, struct slice s)
 	size_t kept = 0, at = 0;
 
 	while (at < s.len) {
-		size_t n = 1;
+		size_t n;
 
-		while (at < s.len && byte_class[p[at]] == PLAIN)
-			at++;
-		if (at == s.len)
-			break;
-		n = text_sequence(p + at, s.len - at);
-		if (n != 0) {
+		at = (size_t)(byte_scan(s.data + at, s.data + s.len,
+					is_not_plain) -
+			      s.data);
+		while (at < s.len &&
+		       (n = text_sequence(p + at, s.len - at)) != 0)
 			at += n;
+		if (at == s.len ||
+		    (p[at] >= ' ' && p[at] <= '~' && p[at] != '\\'))
 			continue;
-		}
 		buf_append(out, p + kept, at - kept);
 		escape_byte(out, p[at]);
 		kept = ++at;
@@ -316,7 +289,7 @@ static void write_csv_text(struct buf *out, struct slice s, bool exact)
 	const unsigned char *p = (const unsigned char *)s.data;
 
 	for (size_t at = 0, n; at < s.len; at += n) {
-		bool is_plain = exact || byte_class[p[at]] == PLAIN ||
+		bool is_plain = exact || (p[at] >= ' ' && p[at] <= '~') ||
 				p[at] == '\\' || p[at] == '\t' || p[at] == '\n';
 
 		n = is_plain ? 1 : text_sequence(p + at, s.len - at);

@@ -6,6 +6,7 @@
  *
  *	clang -fsanitize=fuzzer,address,undefined ... && ./json_fuzz corpus/json
  */
+#include "../unit/proto/plain_escape.h"
 #include "base/err.h"
 #include "proto/json/json.h"
 #include "proto/protocol.h"
@@ -122,6 +123,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct change change;
 
 	demand(a != NULL);
+	demand(escapes_as_plain_loops(data, size));
 	try_request(a, line);
 	try_pipeline(line);
 	if (json_record_parse(a, line, NOW, &change) == 0)

@@ -3,6 +3,7 @@
  */
 #include "cli/load/source.h"
 
+#include "base/algo/byte_scan.h"
 #include "cli/out.h"
 #include "cli/records.h"
 #include "proto/json/json.h"
@@ -24,14 +25,12 @@ int source_fail_at(const struct source *s, uint64_t line, int code,
 		   const char *what)
 {
 	const char *label = code == 0 ? "warning: " : "";
-	char text[ERR_TEXT_MAX];
 
-	snprintf(text, sizeof(text), "%s", what);
 	if (s->options->format == INPUT_REDIS)
-		return err_set(code, "%s%s", label, text);
+		return err_set(code, "%s%s", label, what);
 	return err_set(code, "%s%s %" PRIu64 " of %s: %s", label,
 		       s->options->format == INPUT_NUL ? "record" : "line",
-		       line, s->in.name, text);
+		       line, s->in.name, what);
 }
 
 int source_fail(const struct source *s, int code, const char *fmt, ...)
@@ -183,15 +182,6 @@ int source_rewind(struct source *s)
 }
 
 /* ---- a wrong --encoding ---- */
-
-static size_t ascii_length(struct slice text)
-{
-	size_t n = 0;
-
-	while (n < text.len && (unsigned char)text.data[n] < 0x80)
-		n++;
-	return n;
-}
 
 /* Converts a sample back to the bytes of the file. Other encodings rarely form
  * valid UTF-8 by chance. */

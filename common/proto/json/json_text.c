@@ -5,6 +5,7 @@
 
 #include "proto/json/json.h"
 
+#include <sys/param.h>
 #include <utf8proc.h>
 
 const char *json_skip_utf8(const char *p, const char *end)
@@ -21,20 +22,19 @@ const char *json_skip_utf8(const char *p, const char *end)
 	return p;
 }
 
+static inline bytes16 is_nul_or_not_ascii(bytes16 v)
+{
+	return v <= 0;
+}
+
 bool json_is_text(struct slice s)
 {
 	const char *p = s.data, *end = s.data + s.len;
 
-	while (p != NULL && p < end) {
-		if ((unsigned char)*p >= 0x80) {
-			p = json_skip_utf8(p, end);
-		} else {
-			if (*p == '\0')
-				return false;
-			p = json_skip_plain(p + 1, end);
-		}
-	}
-	return s.len == 0 || p != NULL;
+	while ((p = byte_scan(p, end, is_nul_or_not_ascii)) != end)
+		if (*p == '\0' || (p = json_skip_utf8(p, end)) == NULL)
+			return false;
+	return true;
 }
 
 const char *json_shown(struct slice s, char room[JSON_SHOWN_MAX])
@@ -49,53 +49,52 @@ const char *json_shown(struct slice s, char room[JSON_SHOWN_MAX])
 	return room;
 }
 
-static void write_escape(struct buf *out, unsigned char c)
+static void write_control(struct buf *out, unsigned char c)
 {
 	static const char hex[] = "0123456789abcdef";
+	static const char letters[' '] = {['\b'] = 'b',
+					  ['\f'] = 'f',
+					  ['\n'] = 'n',
+					  ['\r'] = 'r',
+					  ['\t'] = 't'};
 	char six[6] = {'\\', 'u', '0', '0', hex[c >> 4], hex[c & 15]};
 
-	switch (c) {
-	case '"':
-	case '\\':
-		six[1] = (char)c;
-		break;
-	case '\b':
-		six[1] = 'b';
-		break;
-	case '\f':
-		six[1] = 'f';
-		break;
-	case '\n':
-		six[1] = 'n';
-		break;
-	case '\r':
-		six[1] = 'r';
-		break;
-	case '\t':
-		six[1] = 't';
-		break;
-	default:
-		buf_append(out, six, 6);
-		return;
-	}
-	buf_append(out, six, 2);
+	if (letters[c] != 0)
+		six[1] = letters[c];
+	buf_append(out, six, letters[c] != 0 ? 2 : 6);
 }
 
-/* The inside of a string. */
+static inline bytes16 needs_escape(bytes16 v)
+{
+	return json_is_special(v) & (v >= 0);
+}
+
+/* The inside of a string. One quote is mostly followed by more, so the bytes
+ * after it are copied without a branch for those. */
 static void write_escaped(struct buf *out, const char *p, const char *end)
 {
+	static const bool is_quoted[256] = {['"'] = true, ['\\'] = true};
+
 	while (p < end) {
 		const char *run = p;
+		size_t most, n = 0;
+		char *to;
 
-		do {
-			p = json_skip_plain(p, end);
-			while (p < end && (unsigned char)*p >= 0x80)
-				p++;
-		} while (p < end && (unsigned char)*p >= 0x20 && *p != '"' &&
-			 *p != '\\');
+		p = byte_scan(p, end, needs_escape);
 		buf_append(out, run, (size_t)(p - run));
-		if (p < end)
-			write_escape(out, (unsigned char)*p++);
+		most = MIN((size_t)(end - p), 64);
+		if (most == 0 || (to = buf_reserve(out, 2 * most)) == NULL)
+			return;
+		for (; most != 0 && (unsigned char)*p >= ' '; most--) {
+			char c = *p++;
+
+			to[n] = '\\';
+			n += is_quoted[(unsigned char)c];
+			to[n++] = c;
+		}
+		buf_advance(out, n);
+		if (most != 0)
+			write_control(out, (unsigned char)*p++);
 	}
 }
 

@@ -4,31 +4,20 @@
 #ifndef PROTO_JSON_TEXT_H
 #define PROTO_JSON_TEXT_H
 
+#include "base/algo/byte_scan.h"
 #include "base/buf.h"
 #include "base/bytes.h"
 
-typedef signed char json_bytes __attribute__((vector_size(16)));
-typedef uint64_t json_words __attribute__((vector_size(16)));
+static inline bytes16 json_is_special(bytes16 v)
+{
+	return (v < ' ') | (v == '"') | (v == '\\');
+}
 
 /* The first byte from p on that does not stand for itself within a string: '"',
- * '\\', below 0x20, or not ASCII, which is below 0 here; end if all do. */
+ * '\\', below 0x20, or not ASCII; end if all do. */
 static inline const char *json_skip_plain(const char *p, const char *end)
 {
-	for (; end - p >= 16; p += 16) {
-		json_words found;
-		json_bytes v;
-
-		memcpy(&v, p, sizeof(v));
-		found = (json_words)((v < ' ') | (v == '"') | (v == '\\'));
-		if (found[0] != 0)
-			return p + (__builtin_ctzll(le64toh(found[0])) >> 3);
-		if (found[1] != 0)
-			return p + 8 +
-			       (__builtin_ctzll(le64toh(found[1])) >> 3);
-	}
-	while (p != end && (signed char)*p >= ' ' && *p != '"' && *p != '\\')
-		p++;
-	return p;
+	return byte_scan(p, end, json_is_special);
 }
 
 /* p is at a byte that is not ASCII: the first one behind it that is, or end;

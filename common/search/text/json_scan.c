@@ -9,6 +9,7 @@
  */
 #include "search/text/json_scan.h"
 
+#include "base/algo/byte_scan.h"
 #include "base/bytes.h"
 
 #include <utf8proc.h>
@@ -101,29 +102,14 @@ static inline const char *skip_space(const char *at, const char *end)
 	return at;
 }
 
-/* The next quote or backslash, or the end. */
-static inline const char *string_stop(const char *at, const char *end)
+static inline bytes16 is_quote_or_backslash(bytes16 v)
 {
-	const uint64_t ones = 0x0101010101010101u;
-
-	for (; end - at >= 8; at += 8) {
-		uint64_t quote = get_le64(at) ^ ones * '"';
-		uint64_t slash = get_le64(at) ^ ones * '\\';
-		uint64_t zero = (((quote - ones) & ~quote) |
-				 ((slash - ones) & ~slash)) &
-				ones << 7;
-
-		if (zero != 0)
-			return at + __builtin_ctzll(zero) / 8;
-	}
-	while (at < end && *at != '"' && *at != '\\')
-		at++;
-	return at;
+	return (v == '"') | (v == '\\');
 }
 
 static inline const char *skip_string(const char *at, const char *end)
 {
-	for (at++; (at = string_stop(at, end)) < end;) {
+	for (at++; (at = byte_scan(at, end, is_quote_or_backslash)) < end;) {
 		if (*at == '"')
 			return at + 1;
 		if (short_escape(at, end) != 0)

@@ -7,6 +7,7 @@
  */
 #include "search/text/words.h"
 
+#include "base/algo/byte_scan.h"
 #include "base/bytes.h"
 #include "search/text/limits.h"
 
@@ -94,23 +95,6 @@ uint32_t word_hash(struct slice word)
 	return (uint32_t)h;
 }
 
-/* How many bytes in front are ASCII. */
-static size_t ascii_front(const char *at, size_t len)
-{
-	size_t n = 0;
-
-	while (len - n >= 32 &&
-	       ((get_le64(at + n) | get_le64(at + n + 8) |
-		 get_le64(at + n + 16) | get_le64(at + n + 24)) &
-		0x8080808080808080u) == 0)
-		n += 32;
-	while (len - n >= 8 && (get_le64(at + n) & 0x8080808080808080u) == 0)
-		n += 8;
-	while (n < len && !((unsigned char)at[n] & 0x80))
-		n++;
-	return n;
-}
-
 /* ---- stems ---- */
 
 static void remove_accents(struct words *w, struct slice text)
@@ -131,8 +115,7 @@ static void take_stem(struct words *w)
 
 	if (stem.len == 0)
 		stem = w->word;
-	if (stem.len > WORD_MAX ||
-	    ascii_front(stem.data, stem.len) != stem.len) {
+	if (stem.len > WORD_MAX || ascii_length(stem) != stem.len) {
 		remove_accents(w, stem);
 		return;
 	}
@@ -450,7 +433,7 @@ bool text_is_utf8(struct slice text)
 		utf8proc_int32_t c;
 		utf8proc_ssize_t bytes;
 
-		at += ascii_front(at, (size_t)(end - at));
+		at = byte_scan(at, end, is_not_ascii);
 		if (at == end)
 			return true;
 		bytes = utf8proc_iterate((const utf8proc_uint8_t *)at, end - at,
