@@ -137,7 +137,9 @@ static const char *read_rest(struct json_reader *r, const char *at,
 {
 	while (!is_at(r, at, '"')) {
 		out->escaped |= is_at(r, at, '\\');
-		at = skip_special(r, at);
+		at = r->end - at >= 2 && at[0] == '\\' && at[1] == '"'
+			     ? at + 2
+			     : skip_special(r, at);
 		if (at == NULL)
 			return NULL;
 		at = json_skip_plain(at, r->end);

@@ -2,6 +2,7 @@
  * json_reply.c - the server's side of replies; see json.h. Everything is
  * appended to the buffer as it comes: no tree, no copy, no formatting library.
  */
+#include "base/algo/prefetch.h"
 #include "base/err.h"
 #include "proto/json/json.h"
 #include "proto/json/json_item.h"
@@ -108,6 +109,8 @@ static void write_scan(struct buf *out, const struct reply *r, uint64_t now_ms)
 {
 	LITERAL(out, ",\"items\":[");
 	for (size_t i = 0; i < r->nitems; i++) {
+		if (i + 8 < r->nitems && r->items[i + 8].value.data != NULL)
+			slice_prefetch(r->items[i + 8].value);
 		if (i != 0)
 			buf_append_char(out, ',');
 		buf_append_char(out, '{');

@@ -3,7 +3,6 @@
  */
 #include "search/query/answer.h"
 
-#include "base/algo/prefetch.h"
 #include "search/text/snippet.h"
 
 /* With more results than this, the disk reads this many values ahead. */
@@ -60,17 +59,6 @@ static bool announce(const struct scope *s, uint64_t hit)
 	return true;
 }
 
-/* Sorted results lie all over the log, so each would wait for memory. */
-static void prefetch_item(const struct scope *s, uint64_t hit)
-{
-	uint64_t offset = 0;
-	const struct view_segment *vs = hit_place(s, hit, &offset);
-
-	if (vs != NULL && offset < vs->durable)
-		slice_prefetch(
-			slice_of(vs->base + offset, vs->durable - offset));
-}
-
 /* A snippet gets its address when all are there. */
 static int read_text(struct answer *a, const struct scope *s, uint64_t hit,
 		     struct slice key, const struct expr *shown,
@@ -125,7 +113,7 @@ static int read_texts(struct answer *a, const struct scope *s,
 				announce(s, list[j].hit);
 		if (i + AHEAD / 2 < n) {
 			hit_prefetch(s, list[i + AHEAD / 2].hit);
-			prefetch_item(s, list[i + AHEAD / 4].hit);
+			item_prefetch(s, list[i + AHEAD / 4].hit);
 		}
 		r = read_text(a, s, list[i].hit, a->result.hits[i].key, shown,
 			      &texts[i]);

@@ -3,6 +3,7 @@
  */
 #include "search/query/scope.h"
 
+#include "base/algo/prefetch.h"
 #include "search/query/log_scan.h"
 #include "txn/rights.h"
 
@@ -128,12 +129,24 @@ int hit_item(const struct scope *s, uint64_t hit, struct stored_item *item)
 	return place_item(vs, offset, hit_key(s, hit), item);
 }
 
+void item_prefetch(const struct scope *s, uint64_t hit)
+{
+	uint64_t offset = 0;
+	const struct view_segment *vs = hit_place(s, hit, &offset);
+
+	if (vs != NULL && offset < vs->durable)
+		slice_prefetch(
+			slice_of(vs->base + offset, vs->durable - offset));
+}
+
 void hit_prefetch(const struct scope *s, uint64_t hit)
 {
 	struct columns c;
 
-	if (s->scan != NULL)
+	if (s->scan != NULL) {
+		item_prefetch(s, hit);
 		return;
+	}
 	hit_columns(s, hit, &c);
 	__builtin_prefetch(c.part->bytes + c.at + 4 * (hit & 0xffff));
 	__builtin_prefetch(c.part->bytes + c.key_ends + 4 * (hit & 0xffff));

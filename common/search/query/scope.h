@@ -114,6 +114,8 @@ MUST_CHECK int place_item(const struct view_segment *vs, uint64_t offset,
 			  struct slice key, struct stored_item *item);
 /* Its place and key will be needed soon. */
 void hit_prefetch(const struct scope *s, uint64_t hit);
+/* Sorted results lie all over the log, so each would wait for memory. */
+void item_prefetch(const struct scope *s, uint64_t hit);
 /* The hit of the item at that place; HIT_NONE: it is not indexed. */
 uint64_t hit_at(const struct scope *s, unsigned slot, uint64_t offset);
 
