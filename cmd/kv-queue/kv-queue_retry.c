@@ -62,7 +62,7 @@ static int move(struct retry *t, struct slice key)
 /* A job that cannot be moved does not hold up the others. */
 static int retry_one(struct retry *t, struct slice key)
 {
-	char text[KEY_TEXT_MAX], why[ERR_TEXT_MAX];
+	char text[KEY_TEXT_MAX];
 	int r = move(t, key);
 
 	if (r == 0) {
@@ -74,8 +74,7 @@ static int retry_one(struct retry *t, struct slice key)
 	if (r != KV_ENOTFOUND && r != KV_ECONDITION && r != KV_EDAMAGED &&
 	    r != KV_EDATA)
 		return r;
-	snprintf(why, sizeof(why), "%s", err_text());
-	err_set(0, "cannot retry '%s': %s", key_text(key, text), why);
+	err_set(0, "cannot retry '%s': %s", key_text(key, text), err_text());
 	program_complain();
 	t->missed = true;
 	return 0;

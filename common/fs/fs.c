@@ -922,24 +922,19 @@ static int lock_to_write(struct posix_fs *p, const char *owner,
 	return 0;
 }
 
+#define POSIX_OPS                                                             \
+	.open = posix_open, .rename = posix_rename, .unlink = posix_unlink,   \
+	.mkdir = posix_mkdir, .sync_dir = posix_sync_dir, .list = posix_list, \
+	.room = posix_room, .lacks_inodes = posix_lacks_inodes,               \
+	.identify = posix_identify, .inode = posix_inode,                     \
+	.sync_parent = posix_sync_parent, .disable_cow = posix_disable_cow,   \
+	.needs_reserve = posix_needs_reserve, .reserve = posix_reserve
+
 static int posix_lock(struct fs *fs, const char *path, const char *owner,
 		      enum fs_company company, struct fs **out)
 {
 	static const struct fs_ops ops = {
-		.open = posix_open,
-		.rename = posix_rename,
-		.unlink = posix_unlink,
-		.mkdir = posix_mkdir,
-		.sync_dir = posix_sync_dir,
-		.list = posix_list,
-		.room = posix_room,
-		.lacks_inodes = posix_lacks_inodes,
-		.identify = posix_identify,
-		.inode = posix_inode,
-		.sync_parent = posix_sync_parent,
-		.disable_cow = posix_disable_cow,
-		.needs_reserve = posix_needs_reserve,
-		.reserve = posix_reserve,
+		POSIX_OPS,
 		.locks = posix_locks,
 		.unlock = posix_unlock,
 	};
@@ -974,20 +969,7 @@ static int posix_lock(struct fs *fs, const char *path, const char *owner,
 struct fs *fs_posix(void)
 {
 	static const struct fs_ops ops = {
-		.open = posix_open,
-		.rename = posix_rename,
-		.unlink = posix_unlink,
-		.mkdir = posix_mkdir,
-		.sync_dir = posix_sync_dir,
-		.list = posix_list,
-		.room = posix_room,
-		.lacks_inodes = posix_lacks_inodes,
-		.identify = posix_identify,
-		.inode = posix_inode,
-		.sync_parent = posix_sync_parent,
-		.disable_cow = posix_disable_cow,
-		.needs_reserve = posix_needs_reserve,
-		.reserve = posix_reserve,
+		POSIX_OPS,
 		.lock = posix_lock,
 	};
 	static struct posix_fs fs = {

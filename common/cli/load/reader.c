@@ -168,14 +168,13 @@ void reader_close(struct reader *r)
 
 static int add_hint(const struct reader *r, int code)
 {
+	const char *text = err_text();
 	enum input_format guess;
-	char text[ERR_TEXT_MAX];
 
 	if (code != KV_EDATA || r->source.records != 0 || reader_is_dump(r) ||
 	    r->format == INPUT_REDIS)
 		return code;
 	guess = guess_format(text_start(&r->source.in));
-	snprintf(text, sizeof(text), "%s", err_text());
 	if (guess == INPUT_JSON && r->format == INPUT_JSON &&
 	    r->source.options->key_column == NULL &&
 	    strstr(text, "not valid JSON") == NULL &&

@@ -175,7 +175,7 @@ static void doubt_rights(const struct users *users, const char *path,
 
 static int take_text(struct users *users, const char *path, char *text)
 {
-	char why[ERR_TEXT_MAX], *line;
+	char *line;
 	int r = 0;
 
 	for (unsigned n = 1; r == 0 && (line = strsep(&text, "\n")) != NULL;
@@ -187,8 +187,7 @@ static int take_text(struct users *users, const char *path, char *text)
 			doubt_rights(users, path, n);
 		if (r == 0)
 			continue;
-		snprintf(why, sizeof(why), "%s", err_text());
-		err_set(r, "users file '%s', line %u: %s", path, n, why);
+		err_set(r, "users file '%s', line %u: %s", path, n, err_text());
 	}
 	if (r == 0 && users->n == 0)
 		users->wrong.log(users->wrong.log_arg,
