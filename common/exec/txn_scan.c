@@ -107,7 +107,7 @@ static void do_item(struct txn *t, struct item *item)
 	struct store_txn *x = txn_of(t);
 	const struct view_walk *w = x->walk;
 
-	if (w == &x->keys ? !t->keys_only : x->await != NULL)
+	if (w == &x->subkeys && x->await != NULL)
 		store_hint_ahead(w);
 	if (x->await != NULL)
 		x->await(x, w->at, w);
