@@ -87,7 +87,7 @@ static void take_line(struct node_status *node, const struct info_line *line)
 		{"live_bytes", offsetof(struct node_status, live_bytes)},
 		{"incoming_bytes",
 		 offsetof(struct node_status, incoming_bytes)},
-		{"swept_keys", offsetof(struct node_status, swept)},
+		{"sweep_writes", offsetof(struct node_status, swept)},
 		{"keys", offsetof(struct node_status, keys)},
 		{"keys_to_repair", offsetof(struct node_status, to_repair)},
 		{"deleted_keys", offsetof(struct node_status, deleted)},

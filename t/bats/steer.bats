@@ -231,7 +231,7 @@ finish_repair() {
 }
 
 is_reported() {
-	send_lines "$(kv_address "$1")" '{"op":"info"}' | jq -e '.info.repair == null'
+	send_lines "$(kv_address "$1")" '{"op":"info"}' | jq -en 'input | .info.repair == null'
 }
 
 @test "a repair that outlived its leader is reported, so the next one erases" {

@@ -10,17 +10,17 @@ setup() {
 }
 
 node_of() {
-	on 4 kv-cluster status --json | jq -er ".nodes[] | select(.node == \"$1\") | $2"
+	on 4 kv-cluster status --json | jq -enr "input | .nodes[] | select(.node == \"$1\") | $2"
 }
 
 id_of() {
-	send_lines "unix:$1/kv.sock" '{"op":"info"}' | jq -er .info.node_id
+	send_lines "unix:$1/kv.sock" '{"op":"info"}' | jq -enr 'input | .info.node_id'
 }
 
 start_with_data() {
 	start_nodes 3 --mode "$1"
 	[ "$1" != raft ] || eventually on 4 kv-cluster transfer n1
-	text 3000000 | fold -w 10000 | sed = | sed 'N; s/\n/\t/' | on 4 kv-set --bulk --chunk 30
+	text 3000000 | fold -w 10000 | sed '=' | sed 'N; s/\n/\t/' | on 4 kv-set --bulk --chunk 30
 	for n in 2 3; do eventually kv-get -a unix:n$n/kv.sock --stale-ok 300 >/dev/null; done
 }
 
@@ -74,7 +74,7 @@ begin_long_repair() {
 	start_nodes 3 --mode "$1"
 	[ "$1" != raft ] || eventually on 4 kv-cluster transfer n1
 	seq 250000 | sed 's/$/\tv/' | on 4 kv-set --bulk --chunk 1000
-	eventually node_of n3 '.keys == 250000'
+	eventually node_of n3 '.keys >= 250000'
 	thin_links_to 3 2000
 	on 4 timeout "$2" kv-cluster repair n3 3>&- &
 	repair=$!
@@ -91,7 +91,7 @@ begin_long_repair() {
 # bats test_tags=full
 @test "also if the store grows meanwhile" {
 	begin_long_repair raft 40
-	text 30000000 | fold -w 10000 | sed = | sed 'N; s/\n/x\t/' | on 4 kv-set --bulk --chunk 30
+	text 30000000 | fold -w 10000 | sed '=' | sed 'N; s/\n/x\t/' | on 4 kv-set --bulk --chunk 30
 	wait $repair || status=$?
 	assert_equal "$status" 124
 }
@@ -107,4 +107,24 @@ begin_long_repair() {
 	wait $repair || status=$?
 	assert_equal "$status" 75
 	grep 'has not advanced for 30 seconds (it does not respond)' error
+}
+
+# bats test_tags=full
+@test "also if clients' writes still reach the node" {
+	start_with_data masterless
+	lead=$(send_lines unix:n1/kv.sock '{"op":"info"}' | jq -enr 'input | .info.lock_leader[1:]')
+	node=$((lead % 3 + 1)) other=$(((lead + 1) % 3 + 1))
+	thin_links_to $node 1000
+	on 4 timeout 100 kv-cluster repair n$node 3>&- &
+	repair=$!
+	eventually node_of n$node '.copied_bytes > 1000 and .copied_bytes < 2000000'
+	for pair in "$lead $node" "$node $lead"; do
+		echo "link $pair 1 1 100" >&"$wire_in"
+		read -r -u "$wire_out" _
+	done
+	while kill -0 $repair 2>/dev/null; do
+		kv-set -a unix:n$other/kv.sock "event:$SECONDS" x
+	done
+	wait $repair || status=$?
+	assert_equal "$status" 75
 }

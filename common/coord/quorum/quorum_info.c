@@ -138,7 +138,7 @@ void quorum_reply_info(struct quorum *q, const struct request *req,
 	info_add_number(&l, "deleted_keys", s.deleted);
 	info_add_number(&l, "incoming_bytes", q->replica.partial_bytes);
 	info_add_counter(&l, "sweeps", s.sweeps);
-	info_add_counter(&l, "swept_keys", q->sweep.brought);
+	info_add_counter(&l, "sweep_writes", q->sweep.brought);
 	info_add_counter(&l, "purged", s.purged >> QUORUM_COUNTER_SHIFT);
 	add_reached(q, &l);
 	add_members(q, &l);

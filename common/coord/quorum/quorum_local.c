@@ -591,7 +591,6 @@ static int take_one(struct taking *t, const struct change *c)
 	    c->tag <= q->marks.sealed && c->tag != have.tag)
 		return QUORUM_IS_CLOSED;
 	t->any = true;
-	q->sweep.brought += (t->flags & QUORUM_BY_SWEEP) != 0;
 	q->expiry.written += c->expires_ms != 0;
 	return add_change(t, c);
 }
@@ -632,6 +631,7 @@ int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 		*seq = store_appended(q->store);
 		q->disk.written = store_register_version(q->store);
 		q->disk.written_seq = *seq;
+		q->sweep.brought += (flags & QUORUM_BY_SWEEP) != 0;
 	}
 	if (r == KV_EFULL)
 		quorum_note_refused(q);

@@ -49,7 +49,7 @@ struct sweep {
 	uint64_t marked_ms;
 	uint64_t last_pass;
 	uint64_t passes;  /* that were ended */
-	uint64_t brought; /* keys, to this node */
+	uint64_t brought; /* its writes to this node */
 	uint64_t fence;
 	uint64_t sealed;
 	unsigned members; /* that take part */

@@ -136,7 +136,7 @@ static const struct {
 	{"keys_to_repair", "Keys that some node is known to lack."},
 	{"deleted_keys", "Tombstones that not all nodes have seen."},
 	{"sweeps", "Passes of anti-entropy; in Ceph, of garbage collection."},
-	{"swept_keys", "Keys that anti-entropy has brought to this node."},
+	{"sweep_writes", "Writes of anti-entropy to this node."},
 	{"purged", "Logical time up to which tombstones are purged."},
 	{"lock_leader", "The node that grants locks."},
 	/* Ceph */

@@ -170,10 +170,10 @@ static void begin_and_abandon(enum cluster_order_kind kind, unsigned about)
 }
 
 /* Retries as kv-cluster does. Returns the last attempt, which may still run. */
-static const struct sim_op *insist(enum cluster_order_kind kind, unsigned about)
+static struct sim_op *insist(enum cluster_order_kind kind, unsigned about)
 {
 	struct command *c = &model.commands[0];
-	const struct sim_op *op = NULL;
+	struct sim_op *op = NULL;
 
 	for (unsigned ms = 0; ms < PROMPT_MS; ms += 100) {
 		if (op == NULL || (op->done && op->code == KV_EUNAVAILABLE)) {
@@ -189,7 +189,7 @@ static const struct sim_op *insist(enum cluster_order_kind kind, unsigned about)
 
 static void check_succeeds(enum cluster_order_kind kind, unsigned about)
 {
-	const struct sim_op *op = insist(kind, about);
+	struct sim_op *op = insist(kind, about);
 
 	CHECK(op->done);
 	CHECK_INT(op->code, 0);
@@ -274,7 +274,7 @@ static void in_each_cluster(void (*scenario)(unsigned members))
 
 static void erase_too_many(unsigned members)
 {
-	const struct sim_op *op;
+	struct sim_op *op;
 	unsigned next;
 
 	for (unsigned i = 0; i < members / 2; i++)
@@ -282,8 +282,7 @@ static void erase_too_many(unsigned members)
 	next = voter(0);
 	for (unsigned removes = 0; removes <= 1; removes++) {
 		op = insist(removes ? CLUSTER_REMOVE : CLUSTER_REPAIR, next);
-		CHECK_INT(outcome((struct sim_op *)(uintptr_t)op),
-			  KV_EUNAVAILABLE);
+		CHECK_INT(outcome(op), KV_EUNAVAILABLE);
 		CHECK(strstr(op->message, "is being synchronised") != NULL);
 	}
 	finish_copies();
@@ -294,7 +293,7 @@ static void erase_too_many(unsigned members)
 /* All but two are removed, and a third is being added. */
 static void erase_beside_a_replacement(unsigned members)
 {
-	const struct sim_op *op;
+	struct sim_op *op;
 
 	for (unsigned i = 2; i < members; i++)
 		check_succeeds(CLUSTER_REMOVE, voter(0));
@@ -390,7 +389,7 @@ static void cancel_copies(unsigned members)
 /* Its client must not resume it, as it does after a leader change. */
 static void cancel_a_waiting_addition(unsigned members)
 {
-	const struct sim_op *op = submit(CLUSTER_ADD, members + 1).op;
+	struct sim_op *op = submit(CLUSTER_ADD, members + 1).op;
 
 	pass(3000);
 	CHECK(is_learner(members + 1) && !op->done);
@@ -428,6 +427,34 @@ static void an_abandoned_addition_blocks_nothing(void)
 {
 	in_each_cluster(remove_a_dead_node);
 	in_each_cluster(repair_beside_an_addition);
+}
+
+/* kv-cluster would take the refused writes for progress. */
+static void a_full_node_reports_no_anti_entropy(void)
+{
+	char before[32];
+	unsigned node;
+
+	begin_model(true, 3, 1);
+	node = voter(0);
+	begin_and_abandon(CLUSTER_REPAIR, node);
+	simfs_limit(sim_disk(net, node), 1);
+	set_rate(0);
+	for (unsigned i = 0; i < 200; i++) {
+		char key[16], value[4000] = {0};
+
+		snprintf(key, sizeof(key), "more%u", i);
+		set(leader(), key, memset(value, 'x', sizeof(value) - 1));
+	}
+	pass(20000);
+	snprintf(before, sizeof(before), "%s", info(node, "sweep_writes"));
+	pass(20000);
+	CHECK(is_learner(node));
+	CHECK_STR(info(node, "sweep_writes"), before);
+	simfs_limit(sim_disk(net, node), UINT64_MAX);
+	finish_copies();
+	CHECK(strcmp(info(node, "sweep_writes"), before) != 0);
+	finish_model();
 }
 
 /* ---- at random ---- */
@@ -485,4 +512,5 @@ static void any_sequence_of_commands_is_safe(void)
 TEST_MAIN(T(a_majority_keeps_the_data), T(a_repeated_repair_resumes),
 	  T(unless_the_node_needs_another), T(a_copy_can_be_cancelled),
 	  T(an_abandoned_addition_blocks_nothing),
+	  T(a_full_node_reports_no_anti_entropy),
 	  T(any_sequence_of_commands_is_safe))
