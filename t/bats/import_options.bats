@@ -183,6 +183,14 @@ warns() {
 	assert_output --partial 'earlier import'
 }
 
+@test "other amounts in a typed column, or a shorter number in another, are reported" {
+	import 'n,sum\n120,"3,5"\n' --numbers --type sum=decimal-comma
+	for row in '120,"4,5"' '12,"4,5"'; do
+		run -0 import "n,sum\n$row\n" --numbers --type sum=decimal-comma
+		assert_output --partial 'earlier import'
+	done
+}
+
 @test "one column in common does not make it the same file" {
 	import 'account,day,payee\nGiro,1/2/2026,Tram\n' --numbers --type day=mdy
 	run -0 import 'account,day,payee\nGiro,2/2/2026,Bakery\n' --numbers --type day=mdy

@@ -17,12 +17,14 @@
 #include "proto/json/json.h"
 #include "types/part.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 struct load {
 	const struct kv_options *where;
@@ -314,23 +316,34 @@ static bool has_type(const struct reader_words *types, const char *member)
 	return false;
 }
 
-/* Whether `old` has all members of the row that have no --type, and there are
- * some. */
+/* A type reorders digits, and changes zeros and punctuation, but not this. */
+static uint64_t digest_of_row(struct slice row)
+{
+	uint64_t sum = 0;
+
+	for (const char *at = row.data; at < row.data + row.len; at++)
+		if (*at != '0' && isalnum((unsigned char)*at))
+			sum += XXH3_64bits(at, 1);
+	return sum;
+}
+
+/* Whether the row is `old` again, perhaps converted by --type. */
 static bool is_same_row(struct slice old, struct slice row,
 			const struct reader_words *types)
 {
 	const char *at = row.data + 1, *last = row.data + row.len - 1, *end;
-	bool any = false;
 
-	for (; types->n != 0 && at < last; at = end + 1) {
+	if (types->n == 0 || digest_of_row(old) != digest_of_row(row))
+		return slice_eq(old, row);
+	for (; at < last; at = end + 1) {
 		end = memmem(at, (size_t)(last - at), ",\"", 2);
 		end = end != NULL ? end : last;
 		if (!has_type(types, at) &&
-		    !(any = memmem(old.data, old.len, at, (size_t)(end - at)) !=
-			    NULL))
+		    memmem(old.data, old.len, at, (size_t)(end + 1 - at)) ==
+			    NULL)
 			return false;
 	}
-	return any || slice_eq(old, row);
+	return true;
 }
 
 /* Every import numbers its rows from 1. The same file may be loaded again, and
