@@ -120,7 +120,7 @@ like_flock() {
 @test "a session leader that goes on, and a worker that drains on ^C, keep the terminal" {
 	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command"' >job
 	sh prepare
-	for line in 'kv-lock name sh job </dev/null' 'kv-queue work --drain INT q: sh job'; do
+	for line in 'kv-lock name sh job </dev/null' 'kv-queue work --drain INT q: sh job | cat'; do
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c "$line; exit" 3>&-
 		assert_output --partial 'not with the command'
 	done

@@ -90,7 +90,9 @@ void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 	*t = (struct terminal){.fd = fd};
 	if (fd < 0)
 		return;
-	t->is_shared = needs_keys || caller_keeps_it() || is_paged();
+	t->is_shared = (needs_keys &&
+			!(isatty(STDIN_FILENO) && isatty(STDOUT_FILENO))) ||
+		       caller_keeps_it() || is_paged();
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
 	sigaddset(set, SIGTTIN);
