@@ -6,7 +6,7 @@
  * log (query/log_scan.h). An attribute of the directory counts such drafts, and
  * the third process builds the index.
  *
- * An export or a sum of all rows reads each of them anyway, and does not count.
+ * An export of all rows reads each of them anyway, and does not count.
  * A filter under a prefix with few keys always reads only those.
  */
 #include "fs/attribute.h"
@@ -60,10 +60,10 @@ static bool count_draft(const struct secondary_home *home)
 	return may_draft;
 }
 
-static bool reads_all(const struct search_query *q)
+static bool exports_all(const struct search_query *q)
 {
-	return q->nwhere == 0 &&
-	       (q->sum.data != NULL || (q->values && q->limit > UINT32_MAX));
+	return q->values && q->limit > UINT32_MAX && q->nwhere == 0 &&
+	       q->prefix.len == 0;
 }
 
 bool draft_serves(struct engine *e, const struct search_query *q)
@@ -77,7 +77,7 @@ bool draft_serves(struct engine *e, const struct search_query *q)
 	if (!e->standalone || !is_cheaper(e) || d->scan.passes >= PASSES_MAX)
 		return false;
 	d->is_counted =
-		d->is_counted || reads_all(q) || count_draft(&e->setup.home);
+		d->is_counted || exports_all(q) || count_draft(&e->setup.home);
 	return d->is_counted;
 }
 

@@ -47,8 +47,7 @@ questions() {
 	questions >drafted
 	first_filter -w n=1
 	for _ in 1 2; do
-		kv-search --columns n --sort n >/dev/null
-		kv-search --count-by u.c --sum n >/dev/null
+		kv-search --columns n >/dev/null
 	done
 	kv-search -c -w n=2
 	run ! has_index
