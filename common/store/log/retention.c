@@ -115,7 +115,8 @@ bool retention_keeps(const struct store *s, const struct segment *seg)
 	    reaches(s, seg, s->history.backed_up))
 		keep = KEEP_DEFAULT;
 	if (is_plain && keep == 0 && reaches(s, seg, s->history.expiries_after))
-		keep = s->options.segment_min;
+		keep = s->history.backed_up != 0 ? KEEP_DEFAULT
+						 : s->options.segment_min;
 	if (is_plain && keep != 0 && s->history.expiries != 0)
 		keep += expiry_bytes(s, seg);
 	return end < seg->log_at + seg->tail + keep && !seg->failed &&
