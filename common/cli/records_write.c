@@ -23,11 +23,14 @@ static inline bytes16 is_not_plain(bytes16 v)
 
 /* The length of the UTF-8 sequence at s, or 0 if it is ASCII, invalid or a
  * control character: a terminal may obey U+0080 to U+009F as it obeys ESC. */
-static size_t text_sequence(const unsigned char *s, size_t left)
+static inline size_t text_sequence(const unsigned char *s, size_t left)
 {
 	utf8proc_int32_t c;
-	utf8proc_ssize_t n = utf8proc_iterate(s, (utf8proc_ssize_t)left, &c);
+	utf8proc_ssize_t n;
 
+	if (left < 2 || s[0] < 0xc2 || (s[1] & 0xc0) != 0x80)
+		return 0;
+	n = utf8proc_iterate(s, (utf8proc_ssize_t)left, &c);
 	return n > 0 && c >= 0xa0 ? (size_t)n : 0;
 }
 
@@ -70,14 +73,15 @@ void record_escape(struct buf *out, struct slice s)
 	while (at < s.len) {
 		size_t n;
 
-		at = (size_t)(byte_scan(s.data + at, s.data + s.len,
-					is_not_plain) -
-			      s.data);
-		while (at < s.len &&
-		       (n = text_sequence(p + at, s.len - at)) != 0)
-			at += n;
-		if (at == s.len ||
-		    (p[at] >= ' ' && p[at] <= '~' && p[at] != '\\'))
+		if (p[at] >= ' ' && p[at] <= '~' && p[at] != '\\')
+			n = (size_t)(byte_scan(s.data + at, s.data + s.len,
+					       is_not_plain) -
+				     s.data) -
+			    at;
+		else
+			n = text_sequence(p + at, s.len - at);
+		at += n;
+		if (n != 0)
 			continue;
 		buf_append(out, p + kept, at - kept);
 		escape_byte(out, p[at]);

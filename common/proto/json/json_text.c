@@ -69,8 +69,8 @@ static inline bytes16 needs_escape(bytes16 v)
 	return json_is_special(v) & (v >= 0);
 }
 
-/* The inside of a string. One quote is mostly followed by more, so the bytes
- * after it are copied without a branch for those. */
+/* The inside of a string. Where quotes are close together, as in JSON, the
+ * bytes are copied without a branch for those. */
 static void write_escaped(struct buf *out, const char *p, const char *end)
 {
 	static const bool is_quoted[256] = {['"'] = true, ['\\'] = true};
@@ -82,7 +82,7 @@ static void write_escaped(struct buf *out, const char *p, const char *end)
 
 		p = byte_scan(p, end, needs_escape);
 		buf_append(out, run, (size_t)(p - run));
-		most = MIN((size_t)(end - p), 64);
+		most = MIN((size_t)(end - p), p - run < 16 ? 48 : 1);
 		if (most == 0 || (to = buf_reserve(out, 2 * most)) == NULL)
 			return;
 		for (; most != 0 && (unsigned char)*p >= ' '; most--) {
