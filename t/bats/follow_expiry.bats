@@ -90,6 +90,31 @@ reports_all() {
 	(($(du -sm s | cut -f 1) < 40))
 }
 
+# bats test_tags=full
+@test "a backup of the expiries resets no poll, and the log is not kept for ever" {
+	value=$(printf %04000d 0)
+	kv-set --ttl 1h ban:first x
+	poll
+	kv-backup archive
+	for n in 1 2 3; do
+		seq -f "ban:$n:%g	$value" 1200 | kv-set --bulk --ttl 1
+		poll >>events
+		eventually has_only_first
+		eventually is_freed
+		kv-backup archive
+	done
+	run -1 grep ^reset events
+	for n in {1..12}; do
+		seq -f "ban:%g	$value" 1200 | kv-set --bulk --ttl 1h
+		kv-backup archive
+	done
+	(($(du -sm s | cut -f 1) < 40))
+}
+
+has_only_first() {
+	[ "$(kv-get --count)" = 60001 ]
+}
+
 is_freed() {
 	kv-set order:1 3 || return
 	! compgen -G 's/survey.*'

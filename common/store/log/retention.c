@@ -101,6 +101,13 @@ static uint64_t expiry_bytes(const struct store *s, const struct segment *seg)
 	return sum;
 }
 
+/* Whether the last backup has nothing after the last expiries. */
+static bool ends_backup(const struct history *h)
+{
+	return h->backed_up != 0 &&
+	       h->backed_up <= h->expiries_after + h->expiries + 1;
+}
+
 bool retention_keeps(const struct store *s, const struct segment *seg)
 {
 	uint64_t end = s->segs.active != NULL
@@ -115,8 +122,8 @@ bool retention_keeps(const struct store *s, const struct segment *seg)
 	    reaches(s, seg, s->history.backed_up))
 		keep = KEEP_DEFAULT;
 	if (is_plain && keep == 0 && reaches(s, seg, s->history.expiries_after))
-		keep = s->history.backed_up != 0 ? KEEP_DEFAULT
-						 : s->options.segment_min;
+		keep = ends_backup(&s->history) ? KEEP_DEFAULT
+						: s->options.segment_min;
 	if (is_plain && keep != 0 && s->history.expiries != 0)
 		keep += expiry_bytes(s, seg);
 	return end < seg->log_at + seg->tail + keep && !seg->failed &&
