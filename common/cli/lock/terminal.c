@@ -39,6 +39,17 @@ static bool is_ignored(int sig)
 	       action.sa_handler == SIG_IGN;
 }
 
+static bool has_pipe(int first)
+{
+	struct stat st;
+
+	for (int fd = first; fd <= STDERR_FILENO; fd++)
+		if (fstat(fd, &st) == 0 &&
+		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
+			return true;
+	return false;
+}
+
 /* A pager cannot wait for the terminal: a script around it would stop too. */
 static bool is_paged(void)
 {
@@ -47,13 +58,7 @@ static bool is_paged(void)
 					     "peco",  "sk",   NULL};
 	uint64_t end = clock_monotonic_ms() + JOB_START_MS;
 	static int found = -1;
-	int fd = STDOUT_FILENO;
-	struct stat st;
 
-	while (fstat(fd, &st) != 0 ||
-	       !(S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
-		if (++fd > STDERR_FILENO)
-			return false;
 	while (found < 0 && (found = process_group_has(pagers)) < 0)
 		if (clock_monotonic_ms() < end)
 			usleep(1000);
@@ -65,14 +70,15 @@ static bool is_paged(void)
 /* Whether our caller goes on beside us, and cannot ask for the terminal. A
  * script has the command of "&" ignore SIGINT; in "$(...)", that would get an
  * error instead. A session leader is never stopped for using it. */
-static bool caller_keeps_it(void)
+static bool caller_keeps_it(bool needs_keys)
 {
 	struct stat st;
 
 	return getpgrp() != getpid() && !is_ignored(SIGTTIN) &&
 	       (is_ignored(SIGINT) ||
-		(getpgrp() == getsid(0) && !isatty(STDIN_FILENO) &&
-		 fstat(STDIN_FILENO, &st) == 0 && S_ISCHR(st.st_mode)));
+		((needs_keys || getpgrp() == getsid(0)) &&
+		 !isatty(STDIN_FILENO) && fstat(STDIN_FILENO, &st) == 0 &&
+		 S_ISCHR(st.st_mode)));
 }
 
 static bool is_foreground(const struct terminal *t)
@@ -90,9 +96,9 @@ void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 	*t = (struct terminal){.fd = fd};
 	if (fd < 0)
 		return;
-	t->is_shared = (needs_keys &&
-			!(isatty(STDIN_FILENO) && isatty(STDOUT_FILENO))) ||
-		       caller_keeps_it() || is_paged();
+	t->is_shared = caller_keeps_it(needs_keys) ||
+		       (needs_keys && has_pipe(STDIN_FILENO)) ||
+		       (has_pipe(STDOUT_FILENO) && is_paged());
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
 	sigaddset(set, SIGTTIN);

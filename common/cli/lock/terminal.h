@@ -7,7 +7,7 @@
  * other, so that the shell sees one job.
  *
  * Our group keeps it at first if it has a known pager or a caller that goes
- * on, or if we are redirected and need ^C for ourselves.
+ * on, or if we need ^C and are in a pipeline.
  */
 #ifndef CLI_LOCK_TERMINAL_H
 #define CLI_LOCK_TERMINAL_H
