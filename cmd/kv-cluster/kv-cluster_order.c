@@ -72,13 +72,16 @@ int cluster_heal(struct cluster_job *job, struct out *out)
 	return r;
 }
 
-/* The leader ranks first, and then the nodes that have a quorum. */
+/* The leader ranks first, since others would retry its refusals and hide their
+ * reason. Then come the nodes that have a quorum. */
 #define RANKS 3u
 
 static unsigned rank(const struct cluster_status *status,
 		     const struct node_status *node)
 {
-	return node == status->leader ? 0 : node->quorum ? 1 : 2;
+	if (node == status->leader || (node->is_lock_leader && node->quorum))
+		return 0;
+	return node->quorum ? 1 : 2;
 }
 
 int cluster_pick_addresses(const struct cluster_job *job,

@@ -106,6 +106,9 @@ static void take_line(struct node_status *node, const struct info_line *line)
 		take_clock(node, line->text);
 	else if (strcmp(line->name, "quorum") == 0)
 		node->quorum = take_number(line->text) != 0;
+	else if (strcmp(line->name, "lock_leader") == 0)
+		node->is_lock_leader =
+			slice_eq(line->text, slice_str(node->name));
 	else if (strcmp(line->name, "repair") == 0)
 		node->was_repaired = true;
 	else if (strcmp(line->name, "disk_stalled") == 0)

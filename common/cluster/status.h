@@ -55,7 +55,7 @@ struct node_status {
 	uint64_t uptime_seconds, disk_bytes, keys;
 	/* A majority is there and answers it; where one leads: and it does. */
 	bool quorum;
-	bool disk_stalled, masterless;
+	bool disk_stalled, masterless, is_lock_leader;
 	bool was_repaired; /* and no command has reported that */
 	struct tls_expiry expiry;
 	/* By how much its clock is ahead of the leader's, if it knows. */

@@ -21,7 +21,10 @@ start_with_data() {
 	start_nodes 3 --mode "$1"
 	[ "$1" != raft ] || eventually on 4 kv-cluster transfer n1
 	text 3000000 | fold -w 10000 | sed '=' | sed 'N; s/\n/\t/' | on 4 kv-set --bulk --chunk 30
-	for n in 2 3; do eventually kv-get -a unix:n$n/kv.sock --stale-ok 300 >/dev/null; done
+	for n in 1 2 3; do eventually kv-get -a unix:n$n/kv.sock --stale-ok 300 >/dev/null; done
+	# A masterless cluster's lock leader would first have to hand over.
+	lead=$(send_lines unix:n1/kv.sock '{"op":"info"}' | jq -enr 'input | (.info.lock_leader // "n1")[1:]')
+	node=$((lead % 3 + 1)) other=$(((lead + 1) % 3 + 1))
 }
 
 # thin_links_to HOST KBIT - those of the nodes; clients stay fast.
@@ -32,25 +35,25 @@ thin_links_to() {
 
 abandon_and_repeat() {
 	start_with_data "$1"
-	thin_links_to 3 1000
-	run -75 on 4 kv-cluster repair -t 3 n3
+	thin_links_to "$node" 1000
+	run -75 on 4 kv-cluster repair -t 3 "n$node"
 	assert_output --partial 'keeps trying in the background'
-	eventually node_of n3 '.copied_bytes > 1000 and .copied_bytes < 2000000'
-	id=$(id_of n3)
+	eventually node_of "n$node" '.copied_bytes > 1000 and .copied_bytes < 2000000'
+	id=$(id_of "n$node")
 	run -0 on 4 kv-cluster status
-	assert_output --regexp 'n3: [0-9.]+[KM] of 29[0-9]{2}K copied'
-	[ "$1" != raft ] || assert_equal "$(node_of n3 .role)" learner
-	run -69 on 4 kv-cluster repair -t 1 n2
-	assert_output --partial "'n3' is being synchronised"
-	run -75 on 4 kv-cluster repair -t 1 n3
+	assert_output --regexp "n$node: [0-9.]+[KM] of 29[0-9]{2}K copied"
+	[ "$1" != raft ] || assert_equal "$(node_of "n$node" .role)" learner
+	run -69 on 4 kv-cluster repair -t 2 "n$other"
+	assert_output --partial "'n$node' is being synchronised"
+	run -75 on 4 kv-cluster repair -t 1 "n$node"
 	shape 2 1000 0
-	eventually node_of n3 '.copied_bytes == null and .state == "ok"'
-	run -0 on 4 kv-cluster repair n3
+	eventually node_of "n$node" '.copied_bytes == null and .state == "ok"'
+	run -0 on 4 kv-cluster repair "n$node"
 	assert_output --partial 'has finished'
-	assert_equal "$(id_of n3)" "$id"
-	run -0 on 4 kv-cluster repair n3
-	assert_output 'n3 repaired'
-	[ "$(id_of n3)" != "$id" ]
+	assert_equal "$(id_of "n$node")" "$id"
+	run -0 on 4 kv-cluster repair "n$node"
+	assert_output "n$node repaired"
+	[ "$(id_of "n$node")" != "$id" ]
 }
 
 @test "Raft: a repair shows its progress, resumes, and holds up a second one" {
@@ -112,8 +115,6 @@ begin_long_repair() {
 # bats test_tags=full
 @test "also if clients' writes still reach the node" {
 	start_with_data masterless
-	lead=$(send_lines unix:n1/kv.sock '{"op":"info"}' | jq -enr 'input | .info.lock_leader[1:]')
-	node=$((lead % 3 + 1)) other=$(((lead + 1) % 3 + 1))
 	thin_links_to $node 1000
 	on 4 timeout 100 kv-cluster repair n$node 3>&- &
 	repair=$!
