@@ -217,7 +217,8 @@ void primary_report_health(struct primary *p); /* if it is time to */
 void primary_take_health(struct primary *p, const struct frame *f);
 /* It was met with another directory than the one it is a member with. */
 bool primary_has_lost(struct primary *p, uint64_t id);
-/* That, or it reports loss or damage under its current ID. */
+/* That, or it reports loss or damage under its current ID. A voter without a
+ * report may have either. */
 bool primary_needs_repair(struct primary *p, const struct member *m);
 /* "lost its data: to be repaired" */
 const char *primary_loss_text(enum primary_loss loss);

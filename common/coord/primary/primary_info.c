@@ -259,7 +259,8 @@ bool primary_needs_repair(struct primary *p, const struct member *m)
 		health_find(&p->health, m->name, p->now);
 
 	return primary_has_lost(p, m->id) ||
-	       (r != NULL && r->id == m->id && health_is_loss(r->state));
+	       (r != NULL && r->id == m->id ? health_is_loss(r->state)
+					    : m->voter);
 }
 
 /* What kv-cluster needs after a repair or --survivor. */

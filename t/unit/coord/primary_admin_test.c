@@ -369,8 +369,28 @@ static void restore_a_learner(unsigned members)
 	check_succeeds(CLUSTER_REPAIR, node);
 }
 
+static void restore_a_repaired_node_unseen(unsigned members)
+{
+	unsigned node = voter(0);
+	uint64_t id;
+
+	(void)members;
+	begin_and_abandon(CLUSTER_REPAIR, node);
+	finish_copies();
+	id = member(node)->id;
+	sim_back_up(net, node);
+	sim_crash(net, node, SIM_KILL);
+	sim_restore(net, node, SIM_FILES);
+	pass(100);
+	model.of[node].is_unreported = false;
+	CHECK(!insist(CLUSTER_REPAIR, node)->done);
+	CHECK(member(node)->id != id);
+	CHECK_INT(sim_start(net, node), 0);
+}
+
 static void unless_the_node_needs_another(void)
 {
+	in_each_cluster(restore_a_repaired_node_unseen);
 	in_each_cluster(restore_a_learner);
 }
 
