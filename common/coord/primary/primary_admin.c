@@ -433,6 +433,10 @@ static void step_join(struct primary *p, struct admin_command *c)
 	assert(m != NULL); /* see cancel_join() */
 	if (m->voter && primary_list_is_committed(p))
 		report_join(p, c, m);
+	else if (c->resumes && !m->voter && primary_needs_repair(p, m))
+		r = err_set(KV_EUNAVAILABLE,
+			    "'%s' has lost its data again: repeat the repair",
+			    m->name);
 	else if (snapshots_out_lack(&p->snapshots, m->id) &&
 		 primary_lacks_values(p) && primary_heals_in_vain(p))
 		r = err_set(KV_EDAMAGED,
@@ -476,6 +480,7 @@ static void step_repair(struct primary *p)
 	assert(m != NULL); /* see admin_takes_out() */
 	if ((!m->voter || has_record(p, REPAIRED_KEY, m)) &&
 	    !primary_needs_repair(p, m)) {
+		c->resumes = true;
 		begin_join(p);
 		return;
 	}

@@ -18,6 +18,7 @@ struct admin_command {
 	} phase;
 	enum cluster_order_kind kind;
 	bool resigns; /* transfer: of a node that is to end */
+	bool resumes; /* an earlier repair */
 	struct member member;
 	uint64_t begun_ms, deadline_ms;
 	uint64_t match, moved_ms; /* of an heir; when that last grew */

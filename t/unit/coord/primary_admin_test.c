@@ -388,8 +388,29 @@ static void restore_a_repaired_node_unseen(unsigned members)
 	CHECK_INT(sim_start(net, node), 0);
 }
 
+static void restore_a_learner_during_the_wait(unsigned members)
+{
+	unsigned node = voter(0);
+	struct sim_op *op;
+
+	(void)members;
+	begin_and_abandon(CLUSTER_REPAIR, node);
+	op = submit(CLUSTER_REPAIR, node).op;
+	pass(100);
+	sim_back_up(net, node);
+	sim_crash(net, node, SIM_KILL);
+	sim_restore(net, node, SIM_FILES);
+	CHECK_INT(sim_start(net, node), 0);
+	set_rate(0);
+	pass(2000);
+	CHECK(op->done && op->code == KV_EUNAVAILABLE);
+	model.of[node].is_unreported = false;
+	check_succeeds(CLUSTER_REPAIR, node);
+}
+
 static void unless_the_node_needs_another(void)
 {
+	in_each_cluster(restore_a_learner_during_the_wait);
 	in_each_cluster(restore_a_repaired_node_unseen);
 	in_each_cluster(restore_a_learner);
 }
