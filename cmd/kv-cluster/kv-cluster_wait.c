@@ -101,7 +101,7 @@ static int explain_timeout(const struct copy_wait *w,
 }
 
 /* A copy that starts over for ever must time out, so only a new low of the
- * bytes left counts, or a new high of a snapshot's. They are counted anew at
+ * bytes left counts, or a new high of a snapshot's. The count restarts at
  * each leader, identity, log entry and write of anti-entropy. */
 static bool has_advanced(struct copy_wait *w,
 			 const struct cluster_status *status,
