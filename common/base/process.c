@@ -7,6 +7,7 @@
 #include "base/process.h"
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/err.h"
 
 #include <dirent.h>
@@ -27,6 +28,8 @@ enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_FLAGS = 9, FIELD_START = 22 };
 /* Bounds the walk up the tree. Deeper processes are found by a later scan, once
  * their ancestors have exited. */
 #define DEPTH_MAX 1024
+/* For a shell to start the rest of a pipeline, and to begin waiting. */
+#define SETTLE_MS 100u
 
 struct process {
 	pid_t pid, parent, group;
@@ -141,7 +144,18 @@ bool process_group_is_busy(pid_t group)
 	return group_has_member(group, true);
 }
 
-int process_group_has(const char *const *names)
+/* Repeats `look` while it returns -1, for "not known yet". */
+static bool settle(int (*look)(const char *const *), const char *const *names)
+{
+	uint64_t end = clock_monotonic_ms() + SETTLE_MS;
+	int found;
+
+	while ((found = look(names)) < 0 && clock_monotonic_ms() < end)
+		usleep(1000);
+	return found > 0;
+}
+
+static int find_in_group(const char *const *names)
 {
 	DIR *proc = open_proc();
 	struct process p;
@@ -160,6 +174,37 @@ int process_group_has(const char *const *names)
 	}
 	closedir(proc);
 	return found;
+}
+
+bool process_group_has(const char *const *names)
+{
+	return settle(find_in_group, names);
+}
+
+static int callers_sleep_in(const char *const *functions)
+{
+	struct process p = {.parent = getppid()};
+	char path[32], text[64];
+
+	while (read_process(p.parent, &p) && p.group == getpgrp()) {
+		const char *const *function = functions;
+
+		(void)snprintf(path, sizeof(path), "/proc/%d/wchan",
+			       (int)p.pid);
+		read_text(path, text, sizeof(text));
+		while (*function != NULL && strstr(text, *function) == NULL)
+			function++;
+		if (*function == NULL)
+			return p.busy || text[0] == '0' ? -1 : 0;
+	}
+	return 1;
+}
+
+bool process_callers_wait(void)
+{
+	return settle(
+		callers_sleep_in,
+		(const char *const[]){"do_wait", "pipe_", "sigsuspend", NULL});
 }
 
 void process_terminate_descendants(pid_t spared_group)

@@ -19,9 +19,11 @@ bool process_group_is_alive(pid_t group);
 /* Whether a member is running, or waiting for the disk. */
 bool process_group_is_busy(pid_t group);
 
-/* 1 if the caller's group has a command with one of these names, which end with
- * NULL. Otherwise 0, or -1 while a shell may still be starting one. */
-int process_group_has(const char *const *names);
+/* Whether the caller's group has a command with one of these names, which end
+ * with NULL. Both functions give a shell 100 ms to start its pipeline. */
+bool process_group_has(const char *const *names);
+/* Whether the ancestors in that group all wait for a child or a pipe. */
+bool process_callers_wait(void);
 
 /* Of a state in /proc/PID/stat. Only such a process is to be sent SIGCONT,
  * which also discards the SIGSTOP of a tracer that is attaching. LeakSanitizer

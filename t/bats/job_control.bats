@@ -117,12 +117,30 @@ like_flock() {
 		{ until [ -e paging ]; do :; done; exec $lock sh job 2>&1 >out; } | ./less'
 }
 
-@test "a session leader that goes on, and a worker that drains on ^C, keep the terminal" {
+@test "a caller that goes on, a worker that drains on ^C and openssl keep the terminal" {
 	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command"' >job
+	cat >caller <<-'END'
+		import os, select, subprocess, sys
+		child = subprocess.Popen(sys.argv[1:], stdin=subprocess.DEVNULL)
+		select.select([os.pidfd_open(child.pid)], [], [])
+	END
+	printf '#!/bin/sh\n: >asking; cat\n' >openssl
+	chmod +x openssl
 	sh prepare
-	for line in 'kv-lock name sh job </dev/null' 'kv-queue work --drain INT q: sh job | cat'; do
+	for line in 'python3 caller kv-lock name sh job' 'python3 caller sh -c "kv-lock name sh job; exit"' \
+		'kv-queue work --drain INT q: sh job | cat' \
+		'{ until [ -e asking ]; do :; done; exec kv-lock name sh job; } | ./openssl'; do
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c "$line; exit" 3>&-
 		assert_output --partial 'not with the command'
+	done
+}
+
+@test "a command with no input has the terminal if its callers wait for it" {
+	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "with the command"' >job
+	for line in 'kv-lock name sh job </dev/null' 'echo job | xargs kv-lock name sh' \
+		'echo "$(kv-lock name sh job </dev/null)"'; do
+		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c "$line; exit" 3>&-
+		assert_output --partial 'with the command'
 	done
 }
 

@@ -16,8 +16,6 @@
  * come after that, so it waits until their group is idle, for at most this
  * long. */
 #define SELF_STOP_MS 2000u
-/* For the shell to start the rest of our pipeline. */
-#define JOB_START_MS 100u
 
 int terminal_find(void)
 {
@@ -50,35 +48,29 @@ static bool has_pipe(int first)
 	return false;
 }
 
-/* A pager cannot wait for the terminal: a script around it would stop too. */
+/* A pager cannot wait for the terminal: a script around it would stop too. Nor
+ * can openssl, which gives up its prompt. */
 static bool is_paged(void)
 {
-	static const char *const pagers[] = {"less",  "more", "most",
-					     "pager", "fzf",  "fzy",
-					     "peco",  "sk",   NULL};
-	uint64_t end = clock_monotonic_ms() + JOB_START_MS;
-	static int found = -1;
+	static const char *const pagers[] = {"less",	"more", "most", "pager",
+					     "fzf",	"fzy",	"peco", "sk",
+					     "openssl", NULL};
 
-	while (found < 0 && (found = process_group_has(pagers)) < 0)
-		if (clock_monotonic_ms() < end)
-			usleep(1000);
-		else
-			found = 0;
-	return found > 0;
+	return has_pipe(STDOUT_FILENO) && process_group_has(pagers);
 }
 
 /* Whether our caller goes on beside us, and cannot ask for the terminal. A
  * script has the command of "&" ignore SIGINT; in "$(...)", that would get an
- * error instead. A session leader is never stopped for using it. */
+ * error instead. Other programs give it /dev/null, and do not wait. */
 static bool caller_keeps_it(bool needs_keys)
 {
 	struct stat st;
 
 	return getpgrp() != getpid() && !is_ignored(SIGTTIN) &&
 	       (is_ignored(SIGINT) ||
-		((needs_keys || getpgrp() == getsid(0)) &&
-		 !isatty(STDIN_FILENO) && fstat(STDIN_FILENO, &st) == 0 &&
-		 S_ISCHR(st.st_mode)));
+		(!isatty(STDIN_FILENO) && fstat(STDIN_FILENO, &st) == 0 &&
+		 S_ISCHR(st.st_mode) &&
+		 (needs_keys || !process_callers_wait())));
 }
 
 static bool is_foreground(const struct terminal *t)
@@ -93,12 +85,15 @@ static bool is_stop(int sig)
 
 void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 {
+	static int is_shared = -1; /* for all jobs of a worker */
+
 	*t = (struct terminal){.fd = fd};
 	if (fd < 0)
 		return;
-	t->is_shared = caller_keeps_it(needs_keys) ||
-		       (needs_keys && has_pipe(STDIN_FILENO)) ||
-		       (has_pipe(STDOUT_FILENO) && is_paged());
+	if (is_shared < 0)
+		is_shared = caller_keeps_it(needs_keys) || is_paged() ||
+			    (needs_keys && has_pipe(STDIN_FILENO));
+	t->is_shared = is_shared;
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
 	sigaddset(set, SIGTTIN);
