@@ -185,10 +185,19 @@ warns() {
 
 @test "other amounts in a typed column, or a shorter number in another, are reported" {
 	import 'n,sum\n120,"3,5"\n' --numbers --type sum=decimal-comma
-	for row in '120,"4,5"' '12,"4,5"'; do
+	for row in '120,"4,5"' '12,"4,5"' '12,"-4,5"' '12,"-5,4"' '12,"-50,4"'; do
 		run -0 import "n,sum\n$row\n" --numbers --type sum=decimal-comma
 		assert_output --partial 'earlier import'
 	done
+}
+
+@test "types can be added one import at a time" {
+	sheet='day,sum,code\n1/2/2026,"1,200",1.10\n1/3/2026,"2,300",1.9\n'
+	import "$sheet" --numbers
+	import "$sheet" --numbers --type sum=decimal-comma 2>said
+	import "$sheet" --numbers --type sum=decimal-comma --type code=text 2>>said
+	import "$sheet" --numbers --type sum=decimal-comma --type code=text --type day=dmy 2>>said
+	run ! grep 'earlier import' said
 }
 
 @test "one column in common does not make it the same file" {

@@ -17,14 +17,12 @@
 #include "proto/json/json.h"
 #include "types/part.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <unistd.h>
-#include <xxhash.h>
 
 struct load {
 	const struct kv_options *where;
@@ -74,9 +72,6 @@ struct load {
 #define KEY_OVERHEAD 24u
 
 #define COMPARED_AT_ONCE 10000u
-
-/* Enough rows to distinguish two files. */
-#define SAMPLED_ROWS 64u
 
 /* A larger dump replaces its prefix in pieces, which bounds the memory. */
 #define REPLACE_BYTES (16u << 20)
@@ -304,46 +299,24 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
-static bool has_type(const struct reader_words *types, const char *member)
-{
-	for (size_t i = 0; i < types->n; i++) {
-		size_t len = strcspn(types->words[i], "=");
-
-		if (strncasecmp(member + 1, types->words[i], len) == 0 &&
-		    member[len + 1] == '"')
-			return true;
-	}
-	return false;
-}
-
-/* A type reorders digits, and changes zeros and punctuation, but not this. */
-static uint64_t digest_of_row(struct slice row)
-{
-	uint64_t sum = 0;
-
-	for (const char *at = row.data; at < row.data + row.len; at++)
-		if (*at != '0' && isalnum((unsigned char)*at))
-			sum += XXH3_64bits(at, 1);
-	return sum;
-}
-
-/* Whether the row is `old` again, perhaps converted by --type. */
+/* Whether each member of `old` is in the row, with or without its --type. */
 static bool is_same_row(struct slice old, struct slice row,
-			const struct reader_words *types)
+			struct slice untyped)
 {
-	const char *at = row.data + 1, *last = row.data + row.len - 1, *end;
+	size_t len;
 
-	if (types->n == 0 || digest_of_row(old) != digest_of_row(row))
+	if (untyped.len == 0 || old.len < 3)
 		return slice_eq(old, row);
-	for (; at < last; at = end + 1) {
-		end = memmem(at, (size_t)(last - at), ",\"", 2);
-		end = end != NULL ? end : last;
-		if (!has_type(types, at) &&
-		    memmem(old.data, old.len, at, (size_t)(end + 1 - at)) ==
-			    NULL)
+	for (const char *at = old.data + 1, *end = old.data + old.len; at < end;
+	     at += len) {
+		const char *next = memmem(at, (size_t)(end - at), ",\"", 2);
+
+		len = (size_t)((next != NULL ? next + 1 : end) - at);
+		if (memmem(row.data, row.len, at, len) == NULL &&
+		    memmem(untyped.data, untyped.len, at, len) == NULL)
 			return false;
 	}
-	return true;
+	return old.data[0] == '{';
 }
 
 /* Every import numbers its rows from 1. The same file may be loaded again, and
@@ -351,7 +324,6 @@ static bool is_same_row(struct slice old, struct slice row,
 static int warn_of_overwrite(struct load *l)
 {
 	const struct change *rows = l->batch.changes;
-	const struct reader_words *types = &l->options->input.types;
 	struct slice keys[SAMPLED_ROWS];
 	struct request req = {.op = OP_MGET,
 			      .keys = keys,
@@ -364,7 +336,8 @@ static int warn_of_overwrite(struct load *l)
 	r = client_ask(l->db, &req, &reply);
 	for (size_t i = 0; r == 0 && i < MIN(req.nkeys, reply.nitems); i++) {
 		if (!reply.items[i].found ||
-		    is_same_row(reply.items[i].value, rows[i].value, types))
+		    is_same_row(reply.items[i].value, rows[i].value,
+				reader_untyped_row(l->reader, i)))
 			continue;
 		progress_erase(&l->progress);
 		err_set(0,

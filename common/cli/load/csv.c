@@ -27,8 +27,9 @@ struct csv {
 	struct csv_header header;
 	struct csv_row members; /* the names as JSON, with their colons */
 	struct buf made_key, object;
-	uint64_t skipped_line;	    /* the last that --skip-row has named */
-	struct sheet_column *types; /* with --numbers; or NULL */
+	uint64_t skipped_line;	      /* the last that --skip-row has named */
+	struct sheet_column *types;   /* with --numbers; or NULL */
+	struct sheet_column *untyped; /* the same, as if without --type */
 };
 
 static int next_row(struct source *s, struct csv_rows *rows)
@@ -269,9 +270,10 @@ static int declare_types(struct source *s, struct csv *c)
 {
 	int r = 0;
 
-	c->types = calloc(c->header.columns, sizeof(*c->types));
+	c->types = calloc(c->header.columns, 2 * sizeof(*c->types));
 	if (c->types == NULL)
 		return source_no_memory(s);
+	c->untyped = c->types + c->header.columns;
 	for (size_t i = 0; r == 0 && i < s->options->types.n; i++) {
 		enum sheet_type type;
 		struct slice given;
@@ -385,10 +387,14 @@ static int infer_types(struct source *s, struct csv *c)
 
 		if (c->skipped_line > MAX(lines[0], lines[1]))
 			sheet_begin_group(&sheet);
-		for (size_t i = 0; i < c->header.columns; i++)
-			sheet_column_observe(&c->types[i],
-					     csv_cell(&c->rows.row, i),
-					     s->line);
+		for (size_t i = 0; i < c->header.columns; i++) {
+			struct slice cell = csv_cell(&c->rows.row, i);
+
+			sheet_column_observe(&c->types[i], cell, s->line);
+			if (c->types[i].declared != SHEET_INFERRED)
+				sheet_column_observe(&c->untyped[i], cell,
+						     s->line);
+		}
 		check_subtotal(c, &sheet, s->line, &subtotals);
 		lines[end] = s->line;
 		buf_clear(&keys[end]);
@@ -396,8 +402,13 @@ static int infer_types(struct source *s, struct csv *c)
 	}
 	if (r == KV_EDATA || r == KV_ETOOBIG)
 		r = 0;
-	if (r == 0)
-		sheet_decide(&sheet);
+	for (size_t i = 0; i < c->header.columns; i++)
+		if (c->types[i].declared == SHEET_INFERRED)
+			c->untyped[i] = c->types[i];
+	sheet_decide(&(struct sheet){c->untyped, sheet.n, sheet.delimiter,
+				     note_doubt, &doubts});
+	doubts.len = 0;
+	sheet_decide(&sheet);
 	if (buf_failed(&doubts))
 		r = source_no_memory(s);
 	if (r != 0)
@@ -456,7 +467,7 @@ static int begin_typed(struct source *s, struct csv *c)
 
 /* ---- values ---- */
 
-static void write_object(struct csv *c)
+static void write_object(struct csv *c, const struct sheet_column *types)
 {
 	for (size_t i = c->members.n; i < c->header.columns; i++) {
 		json_write_string(&c->members.bytes,
@@ -476,8 +487,8 @@ static void write_object(struct csv *c)
 		if (before > 1)
 			buf_append_char(&c->object, ',');
 		buf_append_slice(&c->object, csv_cell(&c->members, i));
-		if (c->types != NULL)
-			result = sheet_column_convert(&c->types[i], cell,
+		if (types != NULL)
+			result = sheet_column_convert(&types[i], cell,
 						      &c->object);
 		if (result == CELL_IS_TEXT)
 			json_write_string(&c->object, cell);
@@ -522,7 +533,11 @@ static int next_csv(struct source *s, void *state, struct change *out)
 		source_warn(s, WARN_SPACES, "spaces around the key are stored");
 	if (c->header.value != CSV_WHOLE_ROW)
 		return 1;
-	write_object(c);
+	if (s->options->types.n != 0 && s->records < SAMPLED_ROWS) {
+		write_object(c, c->untyped);
+		csv_row_add(&s->untyped, buf_slice(&c->object));
+	}
+	write_object(c, c->types);
 	out->value = buf_slice(&c->object);
 	return buf_failed(&c->object) || csv_row_failed(&c->members)
 		       ? source_no_memory(s)

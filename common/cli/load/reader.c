@@ -163,6 +163,7 @@ void reader_close(struct reader *r)
 	text_release(&r->source.in);
 	arena_release(&r->source.arena);
 	buf_release(&r->source.key);
+	csv_row_release(&r->source.untyped);
 	free(r);
 }
 
@@ -278,6 +279,11 @@ struct source *reader_changes(struct reader *r)
 bool reader_numbers_rows(const struct reader *r)
 {
 	return r->source.numbers_rows;
+}
+
+struct slice reader_untyped_row(const struct reader *r, size_t i)
+{
+	return csv_cell(&r->source.untyped, i);
 }
 
 bool reader_is_dump(const struct reader *r)

@@ -82,6 +82,10 @@ struct source *reader_changes(struct reader *r);
 
 /* Whether keys contain @row, after the first reader_next(). */
 bool reader_numbers_rows(const struct reader *r);
+/* Enough rows to distinguish two files. */
+#define SAMPLED_ROWS 64u
+/* The value that one of these would have had without --type; or empty. */
+struct slice reader_untyped_row(const struct reader *r, size_t i);
 
 bool reader_is_dump(const struct reader *r);
 /* A dump's token floor, after the first reader_next(). */

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "cli/load/reader.h"
+#include "cli/sheet/csv_rows.h"
 
 #include <sys/types.h>
 
@@ -50,8 +51,9 @@ struct source {
 		DECODED_ASCII,
 		DECODED_OTHER,
 		DECODED_UTF8
-	} decoded;	   /* the input so far, under --encoding */
-	bool numbers_rows; /* keys contain the number of their record */
+	} decoded;		/* the input so far, under --encoding */
+	bool numbers_rows;	/* keys contain the number of their record */
+	struct csv_row untyped; /* see reader_untyped_row() */
 
 	off_t start;	 /* of the input in its file; negative for a pipe */
 	bool is_spooled; /* `in` reads a copy, which the reader closes */
