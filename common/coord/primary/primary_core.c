@@ -192,6 +192,7 @@ static void step_up(struct primary *p)
 		    (unsigned long long)p->core.term);
 	p->core.leads = p->core.rising = true;
 	p->core.reported = store_appended(p->store);
+	p->heal.vain_items = 0; /* its voters may have been unreachable then */
 	primary_forget_strangers(p);
 	snapshot_in_end(&p->fetch);
 	primary_rise(p);

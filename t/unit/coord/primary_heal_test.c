@@ -360,6 +360,38 @@ static void what_nobody_has_is_an_error_until_it_is_set_anew(void)
 	finish();
 }
 
+static bool has_asked_in_vain(struct sim_net *n, void *node)
+{
+	const struct primary *p = sim_primary(n, *(unsigned *)node);
+
+	return primary_lacks_values(p) && primary_heals_in_vain(p);
+}
+
+static void a_new_leader_asks_again_for_what_it_lacks(void)
+{
+	unsigned lead, node, other;
+
+	begin(3);
+	set(leader(), "a", "the value of a");
+	sim_run_ms(net, 2000); /* until all have saved that it is committed */
+	lead = leader();
+	node = follower();
+	other = 6 - lead - node;
+	sim_cut(net, lead, other); /* so that it cannot be elected */
+	set(lead, "b", "the value of b");
+	CHECK(has(node, "b", "the value of b"));
+	sim_crash(net, lead, SIM_KILL);
+	sim_crash(net, other, SIM_KILL);
+	damage(node, "the value of a");
+	(void)begin_get(node, "a", true);
+	CHECK(sim_run_until(net, has_asked_in_vain, &node, 5000));
+	sim_primary(net, node)->heal.next_ms = UINT64_MAX / 2;
+	CHECK_INT(sim_start(net, other), 0);
+	CHECK_INT(other_leader(lead), node);
+	CHECK(has(node, "a", "the value of a"));
+	finish();
+}
+
 static void what_nobody_has_keeps_no_cluster_from_starting(void)
 {
 	begin(3);
@@ -893,6 +925,7 @@ TEST_MAIN(T(a_node_whose_last_entry_is_damaged_elects_nobody),
 	  T(a_stale_scan_of_a_damaged_node_goes_on_there),
 	  T(whatever_was_read_once_heals_to_the_last_value),
 	  T(what_nobody_has_is_an_error_until_it_is_set_anew),
+	  T(a_new_leader_asks_again_for_what_it_lacks),
 	  T(what_nobody_has_keeps_no_cluster_from_starting),
 	  T(no_snapshot_waits_for_damage_that_has_no_name),
 	  T(a_node_alone_says_what_is_damaged), T(every_flipped_bit_heals),
