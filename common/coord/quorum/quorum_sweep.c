@@ -9,10 +9,10 @@
 /* A mark is taken so often, and one that is older than that is a fence: by
  * then, members have reported what is still on its way. */
 #define MARK_MS 500u
-/* Between two passes, at least (the second if that was in vain for one, whose
- * disk may be full for long); and so many times as long as the last took,
- * unless that brought something: then the next one brings what came after its
- * fence. */
+/* Between two passes, at least (the second if that was shorter, and in vain for
+ * one, whose disk may be full for long); and so many times as long as the last
+ * took, unless that brought something: then the next one brings what came after
+ * its fence. */
 #define REST_MS 1000u
 #define REST_LONG_MS 10000u
 #define REST_TIMES 3u
@@ -196,7 +196,9 @@ static void begin_pass(struct quorum *q)
 static void end_pass(struct quorum *q)
 {
 	struct sweep *s = &q->sweep;
-	uint64_t least = s->odd != 0 ? REST_LONG_MS : REST_MS;
+	uint64_t least = s->odd != 0 && q->now < s->began_ms + REST_LONG_MS
+				 ? REST_LONG_MS
+				 : REST_MS;
 	uint64_t wait = s->ranges.brought || has_backlog(q)
 				? 0
 				: (q->now - s->began_ms) * REST_TIMES;
