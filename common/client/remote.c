@@ -82,7 +82,7 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 #define SHORT_BYTES 8192u
 
 /* Pages that are requested in advance, from this round-trip time on. They fill
- * the largest default TCP window. */
+ * the largest default TCP window. One keeps a nearer server busy. */
 #define AHEAD_PAGES 8u
 #define AHEAD_RTT_MS 5u
 
@@ -338,20 +338,20 @@ static int receive_reply(struct remote *r, const struct request *req,
 	return e;
 }
 
-/* Keeps AHEAD_PAGES requests for further pages under way. 0 or errno. */
+/* Keeps requests for further pages under way. 0 or errno. */
 static int ask_ahead(struct remote *r, const struct request *req,
 		     uint64_t deadline_ms)
 {
+	unsigned pages = r->rtt_ms < AHEAD_RTT_MS ? 1 : AHEAD_PAGES;
 	struct request next = *req;
 	struct buf lines = {0};
 	size_t sent;
 	int e;
 
-	if (r->rtt_ms < AHEAD_RTT_MS || r->lacks_next || r->lacks_progress ||
-	    r->out.len >= SHORT_BYTES)
+	if (r->lacks_next || r->lacks_progress || r->out.len >= SHORT_BYTES)
 		return 0;
 	next.cursor = slice_str(CURSOR_NEXT);
-	for (; r->ahead < AHEAD_PAGES; r->ahead++)
+	for (; r->ahead < pages; r->ahead++)
 		json_request_write(&lines, &next, now_for(req));
 	e = buf_failed(&lines) ? ENOMEM
 			       : socket_send(&r->socket, buf_slice(&lines),
