@@ -132,6 +132,7 @@ void draft_release(struct draft *d)
 	buf_release(&d->prefix);
 	buf_release(&d->scan.ranges);
 	buf_release(&d->scan.types);
+	d->scan.common_path = PATH_ROOT;
 	buf_release(&d->scan.conditions);
 	buf_release(&d->scan.hits);
 	buf_release(&d->scan.sorted);

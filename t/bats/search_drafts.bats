@@ -34,6 +34,8 @@ questions() {
 	first_filter -w '"a.b"=1' --or u.c=c2 --sort -n --then u.c -n 200
 	first_filter -w '!n' --values
 	first_filter -p o: --count-by u.c --sum n
+	first_filter -p o: --count-by u.c --sum n --offset 1 -n 2
+	first_filter -p few: --count-by n
 	first_filter -p o:29 --columns n,u.c --sort n
 	first_filter -w 'n>95' -w 'u.c!=c1' --sum n
 	first_filter -w 'u."c"=c1' --count
@@ -55,6 +57,15 @@ questions() {
 	assert_output --partial 'building the search index'
 	has_index
 	questions | diff drafted -
+}
+
+@test "a match in two groups does not hide one that is in none" {
+	printf 'g:%s\t%s\n' 1 '{"t":["a","b"]}' 2 '{"n":1}' 3 '{"t":"a"}' | kv-set --bulk
+	run first_filter -p g: --count-by t
+	assert_output --partial '1 of 3 matches is in no group'
+	kv-del g:2
+	run first_filter -p g: --count-by t --sum t
+	refute_output --partial 'in no group'
 }
 
 # bats test_tags=full

@@ -3,6 +3,8 @@
  *
  * Each part adds a tally for each term of the member, or for each value of its
  * documents if they are few. Sorting brings the tallies of a value together.
+ * Sums take a second pass, for the groups of the answer. A scan for all groups
+ * takes them in its first.
  */
 #include "search/filter/group.h"
 
@@ -19,7 +21,9 @@
 #define FOUND 1
 
 struct tally {
-	size_t at, len; /* of its key in grouping.keys */
+	size_t at; /* of its key in grouping.keys */
+	uint32_t len;
+	uint32_t sum; /* its number in grouping.total */
 	uint64_t count;
 	uint64_t hit; /* the first; a document counts once for a value */
 };
@@ -28,13 +32,17 @@ struct grouping {
 	const struct scope *scope;
 	uint64_t path;
 	struct buf tallies, keys, room;
-	struct hash_index index; /* of the tallies, in a scan */
+	struct hash_index index; /* of the tallies, in a scan or for sums */
+	struct totalling total;
+	bool sums;	/* in this pass */
+	bool is_closed; /* it adds no tally */
 
 	/* The current part, and the current term or document. */
 	unsigned part;
 	struct doc_set *set;
 	struct tally tally;
 	struct slice term_key;
+	uint64_t last, grouped; /* documents in a scan, and the last of them */
 };
 
 static int add_tally(void *arg, struct slice key)
@@ -45,7 +53,7 @@ static int add_tally(void *arg, struct slice key)
 	    scope_reserve(g->scope, &g->keys, key.len) == NULL)
 		return KV_ENOMEM;
 	g->tally.at = g->keys.len;
-	g->tally.len = key.len;
+	g->tally.len = (uint32_t)key.len;
 	buf_append(&g->tallies, &g->tally, sizeof(g->tally));
 	buf_append_slice(&g->keys, key);
 	return 0;
@@ -57,18 +65,27 @@ static int raise_tally(void *arg, struct slice key)
 	struct grouping *g = arg;
 	struct tally *list = (void *)g->tallies.data;
 	uint32_t hash = hash_index_hash(&g->index, key);
+	int r;
 
+	g->grouped += g->last != g->tally.hit;
+	g->last = g->tally.hit;
 	for (size_t probe = 0, i; hash_index_next(&g->index, hash, &probe, &i);)
 		if (slice_eq(key, slice_of(g->keys.data + list[i].at,
 					   list[i].len))) {
-			list[i].count += list[i].hit != g->tally.hit;
+			if (list[i].hit == g->tally.hit)
+				return 0;
+			list[i].count++;
 			list[i].hit = g->tally.hit;
-			return 0;
+			return g->sums ? total_add(&g->total, list[i].sum) : 0;
 		}
+	if (g->is_closed)
+		return 0;
 	if (hash_index_reserve(&g->index, 1, NULL) != 0)
 		return no_memory();
-	hash_index_add(&g->index, hash, g->tallies.len / sizeof(*list));
-	return add_tally(g, key);
+	g->tally.sum = (uint32_t)(g->tallies.len / sizeof(*list));
+	hash_index_add(&g->index, hash, g->tally.sum);
+	r = add_tally(g, key);
+	return r == 0 && g->sums ? total_add(&g->total, g->tally.sum) : r;
 }
 
 static int add_doc(void *arg, uint32_t doc)
@@ -78,6 +95,39 @@ static int add_doc(void *arg, uint32_t doc)
 	g->tally = (struct tally){.count = 1, .hit = hit_of(g->part, 0, doc)};
 	return member_read(g->scope, g->tally.hit, g->path, &g->room,
 			   g->scope->scan != NULL ? raise_tally : add_tally, g);
+}
+
+static int sum_doc(void *arg, uint32_t doc)
+{
+	struct grouping *g = arg;
+	const struct scope *s = g->scope;
+	struct json_values own, *v = &own;
+	int r;
+
+	g->tally = (struct tally){.count = 1, .hit = hit_of(g->part, 0, doc)};
+	r = member_json(s, g->tally.hit, &v);
+	if (r == KV_EDAMAGED)
+		return scope_cannot_read(s, hit_key(s, g->tally.hit));
+	if (r == 0)
+		r = total_read(&g->total, g->tally.hit, v);
+	if (r != 0)
+		return r;
+	return s->query->count_by.data != NULL
+		       ? member_visit(v, g->path, &g->room, raise_tally, g)
+		       : total_add(&g->total, 0);
+}
+
+static int sum_selected(struct grouping *g)
+{
+	const struct scope *s = g->scope;
+	int r = 0;
+
+	g->sums = true;
+	if (s->scan != NULL)
+		return select_scan(s, &g->part, sum_doc, g);
+	for (g->part = 0; g->part < s->nparts && r == 0; g->part++)
+		r = doc_set_visit(&s->selected[g->part], sum_doc, g);
+	return r;
 }
 
 static int count_doc(void *arg, uint32_t doc)
@@ -212,19 +262,40 @@ static int write_groups(const struct grouping *g, const struct tally *list,
 	return buf_failed(&a->keys) ? no_memory() : 0;
 }
 
-static int add_sums(struct grouping *g, const struct tally *list,
-		    struct answer *a)
+/* Sums the n groups of the tallies from `first` on. */
+static int sum_again(struct grouping *g, size_t first, size_t n)
 {
-	struct slice *keys;
+	struct tally *list = (void *)g->tallies.data;
 
-	g->room.len = 0;
-	keys = scope_reserve(g->scope, &g->room,
-			     a->result.nhits * sizeof(*keys));
-	if (keys == NULL)
-		return KV_ENOMEM;
-	for (size_t i = 0; i < a->result.nhits; i++)
-		keys[i] = key_of(g, &list[i]);
-	return total_selected(g->scope, g->path, keys, a);
+	if (hash_index_reserve(&g->index, n, NULL) != 0)
+		return no_memory();
+	for (size_t i = first; i < first + n; i++) {
+		list[i].sum = (uint32_t)(i - first);
+		list[i].hit = HIT_NONE;
+		hash_index_add(&g->index,
+			       hash_index_hash(&g->index, key_of(g, &list[i])),
+			       i);
+	}
+	g->is_closed = true;
+	return sum_selected(g);
+}
+
+static int write_sums(struct grouping *g, const struct tally *list,
+		      struct answer *a)
+{
+	size_t n = a->result.nhits;
+	struct search_text *texts =
+		scope_reserve(g->scope, &a->texts, n * sizeof(*texts));
+	int r = texts != NULL ? 0 : KV_ENOMEM;
+
+	for (size_t i = 0; i < n && r == 0; i++) {
+		texts[i] = *a->result.hits[i].text;
+		a->result.hits[i].text = &texts[i];
+		r = total_write(&g->total, list[i].sum, a, &texts[i]);
+	}
+	for (size_t i = 0, at = 0; i < n && r == 0; at += texts[i++].value.len)
+		texts[i].value.data = a->snippets.data + at;
+	return r;
 }
 
 static int answer_groups(struct grouping *g, struct answer *a)
@@ -238,43 +309,70 @@ static int answer_groups(struct grouping *g, struct answer *a)
 	if (r != 0 || n == skipped)
 		return r;
 	r = write_groups(g, list + skipped, a);
-	return r == 0 && q->sum.data != NULL ? add_sums(g, list + skipped, a)
-					     : r;
+	if (r != 0 || q->sum.data == NULL)
+		return r;
+	if (!g->sums)
+		r = sum_again(g, skipped, a->result.nhits);
+	return r != 0 ? r : write_sums(g, list + skipped, a);
 }
 
-static int answer_one_group(const struct scope *s, struct answer *a)
+static int answer_one_group(struct grouping *g, struct answer *a)
 {
 	static const struct search_text all = {.group = SEARCH_GROUP_ALL};
+	const struct scope *s = g->scope;
 	int r = answer_reserve(a, s, s->query->offset == 0);
 
 	if (r != 0 || a->result.nhits == 0)
 		return r;
-	*a->result.hits = (struct search_hit){slice_str(""), 0, &all};
-	r = total_selected(s, PATH_ROOT, NULL, a);
-	a->result.hits->score = (double)select_count(s);
-	return r;
+	r = sum_selected(g);
+	*a->result.hits = (struct search_hit){slice_str(""),
+					      (double)select_count(s), &all};
+	return r != 0 ? r : write_sums(g, &(struct tally){0}, a);
+}
+
+static int count_groups(struct grouping *g, struct answer *a)
+{
+	const struct scope *s = g->scope;
+	int r = 0;
+
+	if (s->scan != NULL)
+		r = s->query->sum.data != NULL && s->query->limit > UINT32_MAX
+			    ? sum_selected(g)
+			    : select_scan(s, &g->part, add_doc, g);
+	if (r == 0 && s->scan != NULL && s->query->nwhere == 0 &&
+	    !s->query->skip_damaged && g->grouped == s->scan->count) {
+		s->scan->common_path = g->path;
+		s->scan->documents = g->grouped;
+	}
+	hash_index_release(&g->index);
+	for (; g->part < s->nparts && r == 0; g->part++)
+		r = add_part(g);
+	return r != 0 ? r : answer_groups(g, a);
+}
+
+static int resolve(const struct scope *s, struct slice text, uint64_t *hash)
+{
+	struct where_word path;
+	int r = text.data != NULL ? where_parse_path(text, &path) : 0;
+
+	return r != 0 || text.data == NULL ? r : member_resolve(s, path, hash);
 }
 
 int group_selected(const struct scope *s, struct answer *a)
 {
-	struct grouping g = {.scope = s};
-	struct where_word path;
+	struct grouping g = {.scope = s, .total.scope = s, .last = HIT_NONE};
 	int r;
 
 	if (s->query->limit == 0)
 		return 0;
-	if (s->query->count_by.data == NULL)
-		return answer_one_group(s, a);
-	r = where_parse_path(s->query->count_by, &path);
+	r = resolve(s, s->query->count_by, &g.path);
 	if (r == 0)
-		r = member_resolve(s, path, &g.path);
-	if (r == 0 && s->scan != NULL)
-		r = select_scan(s, &g.part, add_doc, &g);
+		r = resolve(s, s->query->sum, &g.total.path);
+	if (r == 0)
+		r = s->query->count_by.data != NULL ? count_groups(&g, a)
+						    : answer_one_group(&g, a);
+	total_release(&g.total);
 	hash_index_release(&g.index);
-	for (; g.part < s->nparts && r == 0; g.part++)
-		r = add_part(&g);
-	if (r == 0)
-		r = answer_groups(&g, a);
 	buf_release(&g.tallies);
 	buf_release(&g.keys);
 	buf_release(&g.room);

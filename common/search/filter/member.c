@@ -109,14 +109,15 @@ int member_resolve_field(const struct scope *s, struct slice *field,
 	return 0;
 }
 
-int member_json(const struct scope *s, uint64_t hit, struct json_values *json)
+int member_json(const struct scope *s, uint64_t hit, struct json_values **json)
 {
 	char shown[KEY_TEXT_MAX];
 	struct stored_item item;
 	int r = scope_check(s);
 
 	if (s->scan != NULL && hit == s->scan->hit) {
-		json_values_copy(json, &s->scan->json);
+		*json = &s->scan->json;
+		json_values_rewind(*json);
 		return r;
 	}
 	if (r == 0)
@@ -125,9 +126,9 @@ int member_json(const struct scope *s, uint64_t hit, struct json_values *json)
 		return err_set(KV_EDAMAGED, "the value of '%s' is damaged",
 			       key_text(hit_key(s, hit), shown));
 	if (r == 0)
-		(void)json_values_open(json, text_is_utf8(item.value)
-						     ? item.value
-						     : slice_str(""));
+		(void)json_values_open(*json, text_is_utf8(item.value)
+						      ? item.value
+						      : slice_str(""));
 	return r;
 }
 
@@ -149,10 +150,10 @@ int member_visit(struct json_values *v, uint64_t path, struct buf *room,
 int member_read(const struct scope *s, uint64_t hit, uint64_t path,
 		struct buf *room, member_key_fn *fn, void *arg)
 {
-	struct json_values json;
+	struct json_values own, *json = &own;
 	int r = member_json(s, hit, &json);
 
-	return r != 0 ? r : member_visit(&json, path, room, fn, arg);
+	return r != 0 ? r : member_visit(json, path, room, fn, arg);
 }
 
 /* A block of the dictionary can only be decoded forwards. */

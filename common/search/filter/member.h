@@ -48,9 +48,9 @@ MUST_CHECK int member_read(const struct scope *s, uint64_t hit, uint64_t path,
 			   struct buf *room, member_key_fn *fn, void *arg);
 
 /* The two steps of member_read(). A document that is not JSON has no
- * members. */
+ * members. It is opened in **json, or *json becomes that of the scan. */
 MUST_CHECK int member_json(const struct scope *s, uint64_t hit,
-			   struct json_values *json);
+			   struct json_values **json);
 MUST_CHECK int member_visit(struct json_values *v, uint64_t path,
 			    struct buf *room, member_key_fn *fn, void *arg);
 

@@ -251,7 +251,7 @@ static int keep_best(void *arg, struct slice key)
 static int read_tiebreak(struct ordering *o, uint64_t hit)
 {
 	struct buf *out = &o->tiebreak, *key = &o->further.key;
-	struct json_values json;
+	struct json_values own, *json = &own;
 	int r = member_json(o->scope, hit, &json);
 
 	out->len = 0;
@@ -260,7 +260,7 @@ static int read_tiebreak(struct ordering *o, uint64_t hit)
 
 		key->len = 0;
 		o->further.descending = o->by.keys[k].descending;
-		r = member_visit(&json, o->paths[k], &o->room, keep_best,
+		r = member_visit(json, o->paths[k], &o->room, keep_best,
 				 &o->further);
 		if (scope_reserve(o->scope, out, 2 * key->len + 3) == NULL)
 			return KV_ENOMEM;

@@ -7,8 +7,8 @@
  *
  * Without an index, every document is read and tested. kv-search follows a
  * query with related ones for its warnings. Most of those need no further pass:
- * they ask for a type that the member never has, or only narrow the last
- * matches.
+ * they ask for a type that the member never has, or a member that all documents
+ * have, or only narrow the last matches.
  */
 #include "search/filter/select.h"
 
@@ -630,7 +630,10 @@ int select_scan(const struct scope *s, unsigned *part,
 	select_describe(s->query, &asked);
 	scan->count = 0;
 	scan->is_counted = true;
-	if (r == 0 && may_match(&f.x))
+	if (fn == NULL && f.x.n == 1 && f.x.tests->kind == TEST_EXISTS &&
+	    f.x.tests->path == scan->common_path)
+		scan->count = scan->documents;
+	else if (r == 0 && may_match(&f.x))
 		r = scan->conditions.len != 0 &&
 				    slice_has_prefix(
 					    buf_slice(&asked),

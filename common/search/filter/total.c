@@ -1,18 +1,15 @@
 /*
  * total.c - see total.h.
  *
- * Each document is read, summed, and added to each of its groups. A sum is a
+ * Each document is summed, and then added to each of its groups. A sum is a
  * fixed-point number in signed decimal limbs, as wide as its terms require.
  * Carries wait until it is written: a limb has space for 9e12 additions.
  */
 #include "search/filter/total.h"
 
-#include "search/filter/member.h"
-#include "search/filter/select.h"
 #include "search/text/scalar.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #define LIMB_DIGITS 6
@@ -22,33 +19,6 @@
 #define PLACES_MAX 1200
 /* Limbs that the carry out of an int64_t can fill. */
 #define CARRY_LIMBS 3
-
-struct exact_sum {
-	size_t at;    /* of limb `from` in totalling.limbs */
-	int from, to; /* limb 0 counts units of 10^-PLACES_MAX */
-	uint64_t summed, skipped;
-};
-
-struct group_total {
-	struct slice key;
-	struct search_hit *hit;
-	uint64_t last; /* the document that was added last */
-	struct exact_sum sum;
-};
-
-struct totalling {
-	const struct scope *scope;
-	uint64_t path, by;
-	bool is_grouped;
-	struct group_total *groups; /* by key */
-	size_t n;
-	struct buf limbs, room;
-
-	/* The current document. */
-	unsigned part;
-	uint64_t hit;
-	struct exact_sum sum;
-};
 
 /* ---- arithmetic ---- */
 
@@ -149,123 +119,70 @@ static int write_sum(struct totalling *t, const struct exact_sum *sum,
 
 /* ---- documents ---- */
 
-/* A group begins with its key, so either may be just a key. */
-static int by_key(const void *a, const void *b)
+int total_read(struct totalling *t, uint64_t hit, struct json_values *v)
 {
-	return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
-}
-
-static int add_to_group(void *arg, struct slice key)
-{
-	struct totalling *t = arg;
-	struct group_total *g =
-		bsearch(&key, t->groups, t->n, sizeof(*g), by_key);
+	struct decimal d;
 	int r = 0;
 
-	if (g == NULL || g->last == t->hit)
-		return 0;
-	g->last = t->hit;
-	g->sum.summed += t->sum.summed;
-	g->sum.skipped += t->sum.skipped;
-	for (int i = t->sum.from; i < t->sum.to && r == 0; i++)
-		if (*limb(t, &t->sum, i) != 0)
-			r = add_limb(t, &g->sum, i, *limb(t, &t->sum, i));
-	return r;
-}
-
-static int add_doc(void *arg, uint32_t doc)
-{
-	struct totalling *t = arg;
-	struct json_values v;
-	struct decimal d;
-	int r;
-
-	t->hit = hit_of(t->part, 0, doc);
-	r = member_json(t->scope, t->hit, &v);
-	if (r == KV_EDAMAGED)
-		return scope_cannot_read(t->scope, hit_key(t->scope, t->hit));
+	t->hit = hit;
 	t->sum.summed = t->sum.skipped = 0;
 	for (int i = t->sum.from; i < t->sum.to; i++)
 		*limb(t, &t->sum, i) = 0;
-	while (r == 0 && json_values_next(&v)) {
-		if (v.path != t->path || *v.text.data == '[')
+	while (r == 0 && json_values_next(v)) {
+		if (v->path != t->path || *v->text.data == '[')
 			continue;
-		if (scalar_parse_decimal(v.text, &d))
+		if (scalar_parse_decimal(v->text, &d))
 			r = add_number(t, d);
 		else
 			t->sum.skipped++;
 	}
-	if (r != 0)
-		return r;
-	return t->is_grouped
-		       ? member_visit(&v, t->by, &t->room, add_to_group, t)
-		       : add_to_group(t, t->groups->key);
-}
-
-static int write_totals(struct totalling *t, struct answer *a)
-{
-	struct search_text *texts =
-		scope_reserve(t->scope, &a->texts, t->n * sizeof(*texts));
-	size_t max = t->scope->query->reply_max;
-
-	if (texts == NULL)
-		return KV_ENOMEM;
-	for (size_t i = 0; i < t->n; i++) {
-		const struct group_total *g = &t->groups[i];
-		size_t before = a->snippets.len;
-		int r = write_sum(t, &g->sum, &a->snippets);
-
-		if (r != 0)
-			return r;
-		if (max != 0 && a->snippets.len > max)
-			return search_refuse_reply(max);
-		texts[i] = (struct search_text){
-			.value.len = a->snippets.len - before,
-			.group = g->hit->text->group,
-			.summed = g->sum.summed,
-			.skipped = g->sum.skipped,
-		};
-		g->hit->text = &texts[i];
-	}
-	for (size_t i = 0, at = 0; i < t->n; at += texts[i++].value.len)
-		texts[i].value.data = a->snippets.data + at;
-	return 0;
-}
-
-int total_selected(const struct scope *s, uint64_t by, const struct slice *keys,
-		   struct answer *a)
-{
-	struct totalling t = {.scope = s,
-			      .by = by,
-			      .is_grouped = keys != NULL,
-			      .n = a->result.nhits};
-	struct buf groups = {0};
-	struct where_word path;
-	int r = where_parse_path(s->query->sum, &path);
-
-	assert(t.n == 1 || (t.n > 1 && t.is_grouped));
-	if (r == 0)
-		r = member_resolve(s, path, &t.path);
-	if (r != 0)
-		return r;
-	t.groups = scope_reserve(s, &groups, t.n * sizeof(*t.groups));
-	if (t.groups == NULL)
-		return KV_ENOMEM;
-	for (size_t i = 0; i < t.n; i++)
-		t.groups[i] = (struct group_total){
-			.key = keys != NULL ? keys[i] : slice_str(""),
-			.hit = &a->result.hits[i],
-			.last = HIT_NONE,
-		};
-	qsort(t.groups, t.n, sizeof(*t.groups), by_key);
-	if (s->scan != NULL)
-		r = select_scan(s, &t.part, add_doc, &t);
-	for (; t.part < s->nparts && r == 0; t.part++)
-		r = doc_set_visit(&s->selected[t.part], add_doc, &t);
-	if (r == 0)
-		r = write_totals(&t, a);
-	buf_release(&groups);
-	buf_release(&t.limbs);
-	buf_release(&t.room);
 	return r;
+}
+
+/* NULL: out of memory. */
+static struct exact_sum *sum_of(struct totalling *t, size_t group)
+{
+	while (t->sums.len <= group * sizeof(t->sum)) {
+		if (scope_reserve(t->scope, &t->sums, sizeof(t->sum)) == NULL)
+			return NULL;
+		buf_append(&t->sums, &(struct exact_sum){0}, sizeof(t->sum));
+	}
+	return (struct exact_sum *)(void *)t->sums.data + group;
+}
+
+int total_add(struct totalling *t, size_t group)
+{
+	struct exact_sum *sum = sum_of(t, group);
+	int r = 0;
+
+	if (sum == NULL)
+		return KV_ENOMEM;
+	sum->summed += t->sum.summed;
+	sum->skipped += t->sum.skipped;
+	for (int i = t->sum.from; i < t->sum.to && r == 0; i++)
+		if (*limb(t, &t->sum, i) != 0)
+			r = add_limb(t, sum, i, *limb(t, &t->sum, i));
+	return r;
+}
+
+int total_write(struct totalling *t, size_t group, struct answer *a,
+		struct search_text *text)
+{
+	const struct exact_sum *sum = sum_of(t, group);
+	size_t before = a->snippets.len, max = t->scope->query->reply_max;
+	int r = sum != NULL ? write_sum(t, sum, &a->snippets) : KV_ENOMEM;
+
+	if (r != 0)
+		return r;
+	text->value.len = a->snippets.len - before;
+	text->summed = sum->summed;
+	text->skipped = sum->skipped;
+	return max != 0 && a->snippets.len > max ? search_refuse_reply(max) : 0;
+}
+
+void total_release(struct totalling *t)
+{
+	buf_release(&t->sums);
+	buf_release(&t->limbs);
+	buf_release(&t->room);
 }

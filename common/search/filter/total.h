@@ -1,16 +1,38 @@
 /*
- * total.h - exact sums of a member over groups of the selected documents.
+ * total.h - exact sums of search_query.sum over numbered groups of documents.
  */
 #ifndef SEARCH_TOTAL_H
 #define SEARCH_TOTAL_H
 
 #include "search/query/answer.h"
+#include "search/text/json_values.h"
 
-/* Adds search_query.sum to the answer's hits, which are groups. keys[i] is the
- * value of hit i at the path `by`; if `keys` is NULL, the only hit stands for
- * all documents. The selection must hold only results. KV_ETOOBIG, or the
- * errors of select_documents(). */
-MUST_CHECK int total_selected(const struct scope *s, uint64_t by,
-			      const struct slice *keys, struct answer *a);
+struct exact_sum {
+	size_t at;    /* of limb `from` in totalling.limbs */
+	int from, to; /* limb 0 counts units of the last place */
+	uint64_t summed, skipped;
+};
+
+/* Starts as zeros, except for `scope` and `path`. */
+struct totalling {
+	const struct scope *scope;
+	uint64_t path;
+	struct buf sums, limbs, room;
+
+	/* The current document. */
+	uint64_t hit;
+	struct exact_sum sum;
+};
+
+/* Makes it the current document. KV_ETOOBIG, KV_ENOMEM. */
+MUST_CHECK int total_read(struct totalling *t, uint64_t hit,
+			  struct json_values *v);
+/* Adds that document to a group. KV_ENOMEM. */
+MUST_CHECK int total_add(struct totalling *t, size_t group);
+/* Appends the sum of a group to a->snippets, and describes it in `text`, except
+ * for its address. KV_ETOOBIG, KV_ENOMEM. */
+MUST_CHECK int total_write(struct totalling *t, size_t group, struct answer *a,
+			   struct search_text *text);
+void total_release(struct totalling *t);
 
 #endif

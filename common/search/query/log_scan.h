@@ -33,6 +33,9 @@ struct log_scan {
 	struct buf conditions; /* that `hits` have met; empty: unknown */
 	struct buf hits;
 
+	/* Grouping has found that all documents have this; or PATH_ROOT. */
+	uint64_t common_path, documents;
+
 	/* What the last sort has found. */
 	struct buf sorted; /* its path and conditions; empty: unknown */
 	uint64_t nsorted;

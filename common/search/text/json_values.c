@@ -39,15 +39,6 @@ void json_values_begin(struct json_values *v, struct slice value)
 	json_values_rewind(v);
 }
 
-void json_values_copy(struct json_values *v, const struct json_values *from)
-{
-	v->start = from->start;
-	v->end = from->end;
-	v->nflat = from->nflat;
-	memcpy(v->flat, from->flat, v->nflat * sizeof(*v->flat));
-	json_values_rewind(v);
-}
-
 bool json_values_open(struct json_values *v, struct slice value)
 {
 	json_values_begin(v, value.len != 0 ? value : slice_str(""));

@@ -33,19 +33,19 @@ void json_values_begin(struct json_values *v, struct slice value);
 /* The same for any text. False: it is not JSON, and has no members. */
 bool json_values_open(struct json_values *v, struct slice value);
 void json_values_rewind(struct json_values *v);
-/* Opens the same value, without validating it again. */
-void json_values_copy(struct json_values *v, const struct json_values *from);
 
 bool json_values_read(struct json_values *v);
 
 /* To the next member or element, at any depth, that has a path. */
 static inline bool json_values_next(struct json_values *v)
 {
+	const struct json_flat_member *m = &v->flat[v->next];
+
 	if (v->next == v->nflat)
 		return v->nflat == 0 && json_values_read(v);
-	v->path = v->flat[v->next].path;
-	v->text = v->flat[v->next++].text;
-	v->at = v->text.data + v->text.len + (v->next != v->nflat);
+	v->at = m->text.data + m->text.len + (++v->next != v->nflat);
+	v->path = m->path;
+	v->text = m->text;
 	return true;
 }
 
