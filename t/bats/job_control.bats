@@ -135,6 +135,18 @@ like_flock() {
 	done
 }
 
+@test "openssl and a password prompt before the pipe keep the terminal" {
+	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command"; : >over' >job
+	printf '#!/bin/sh\n: >asking; until [ -e over ]; do :; done\n' >openssl
+	chmod +x openssl
+	for first in ./openssl '{ stty -echo; . ./openssl; }'; do
+		rm -f asking over
+		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+			"$first | { until [ -e asking ]; do :; done; exec kv-lock name sh job; }; exit" 3>&-
+		assert_output --partial 'not with the command'
+	done
+}
+
 @test "a command with no input has the terminal if its callers wait for it" {
 	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "with the command"' >job
 	for line in 'kv-lock name sh job </dev/null' 'echo job | xargs kv-lock name sh' \

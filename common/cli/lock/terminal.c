@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <termios.h>
 #include <unistd.h>
 
 /* Programs such as ssh catch SIGTTIN and then stop themselves. SIGCONT must
@@ -37,11 +38,11 @@ static bool is_ignored(int sig)
 	       action.sa_handler == SIG_IGN;
 }
 
-static bool has_pipe(int first)
+static bool has_pipe(void)
 {
 	struct stat st;
 
-	for (int fd = first; fd <= STDERR_FILENO; fd++)
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
 		if (fstat(fd, &st) == 0 &&
 		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
 			return true;
@@ -49,14 +50,16 @@ static bool has_pipe(int first)
 }
 
 /* A pager cannot wait for the terminal: a script around it would stop too. Nor
- * can openssl, which gives up its prompt. */
-static bool is_paged(void)
+ * can openssl, which gives up its prompt, or a prompt that is already open. */
+static bool neighbour_keeps_it(int fd)
 {
 	static const char *const pagers[] = {"less",	"more", "most", "pager",
 					     "fzf",	"fzy",	"peco", "sk",
 					     "openssl", NULL};
+	struct termios modes;
 
-	return has_pipe(STDOUT_FILENO) && process_group_has(pagers);
+	return process_group_has(pagers) ||
+	       (tcgetattr(fd, &modes) == 0 && !(modes.c_lflag & ECHO));
 }
 
 /* Whether our caller goes on beside us, and cannot ask for the terminal. A
@@ -91,8 +94,9 @@ void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 	if (fd < 0)
 		return;
 	if (is_shared < 0)
-		is_shared = caller_keeps_it(needs_keys) || is_paged() ||
-			    (needs_keys && has_pipe(STDIN_FILENO));
+		is_shared =
+			caller_keeps_it(needs_keys) ||
+			(has_pipe() && (needs_keys || neighbour_keeps_it(fd)));
 	t->is_shared = is_shared;
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);

@@ -6,8 +6,8 @@
  * group that is stopped for using it. Stops pass from either group to the
  * other, so that the shell sees one job.
  *
- * Our group keeps it at first if it has a known pager or a caller that goes
- * on, or if we need ^C and are in a pipeline.
+ * Our group keeps it at first if it has a known pager, a prompt or a caller
+ * that goes on, or if we need ^C and are in a pipeline.
  */
 #ifndef CLI_LOCK_TERMINAL_H
 #define CLI_LOCK_TERMINAL_H
