@@ -20,6 +20,7 @@
 
 /* Lines about the types of columns. */
 #define WARNINGS_MAX 4u
+#define UNTYPED_LINES 10000u /* that decide csv.untyped */
 
 struct csv {
 	struct csv_layout layout;
@@ -391,7 +392,8 @@ static int infer_types(struct source *s, struct csv *c)
 			struct slice cell = csv_cell(&c->rows.row, i);
 
 			sheet_column_observe(&c->types[i], cell, s->line);
-			if (c->types[i].declared != SHEET_INFERRED)
+			if (c->types[i].declared != SHEET_INFERRED &&
+			    s->line < UNTYPED_LINES)
 				sheet_column_observe(&c->untyped[i], cell,
 						     s->line);
 		}
