@@ -294,7 +294,7 @@ static void write_csv_text(struct buf *out, struct slice s, bool exact)
 
 	for (size_t at = 0, n; at < s.len; at += n) {
 		bool is_plain = exact || (p[at] >= ' ' && p[at] <= '~') ||
-				p[at] == '\\' || p[at] == '\t' || p[at] == '\n';
+				p[at] == '\t' || p[at] == '\n';
 
 		n = is_plain ? 1 : text_sequence(p + at, s.len - at);
 		buf_append(out, p + at, n);

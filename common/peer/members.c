@@ -244,10 +244,9 @@ static int parse_lines(struct members *m, const char *text, const char *path)
 		const char *line = text, *end = text + strcspn(text, "\n");
 		size_t len = trim(&line, strcspn(text, "#\n"));
 
-		if (len != 0 && add_text(m, line, len) != 0) {
+		if (len != 0 && add_text(m, line, len) != 0)
 			return err_set(KV_EUSAGE, "'%s' line %u: %s", path,
 				       number, err_text());
-		}
 		text = *end == '\n' ? end + 1 : end;
 	}
 	if (m->n == 0)

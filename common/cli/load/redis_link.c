@@ -428,10 +428,9 @@ int redis_back_off(const struct redis_link *l, struct redis_retry *retry)
 	if (retry->deadline_ms == 0)
 		*retry = (struct redis_retry){now_ms + l->timeout_ms,
 					      {.next_ms = 5, .max_ms = 500}};
-	if (now_ms >= retry->deadline_ms) {
+	if (now_ms >= retry->deadline_ms)
 		return err_set(KV_EUNAVAILABLE, "%s (retried until --timeout)",
 			       err_text());
-	}
 	pause_ms = backoff_next(&retry->pause);
 	poll(NULL, 0, (int)MIN(pause_ms, retry->deadline_ms - now_ms));
 	return 0;

@@ -512,7 +512,6 @@ void primary_heal_resume(struct primary *p)
 
 bool primary_is_empty(const struct primary *p)
 {
-
 	if (p->store == NULL || primary_has_keys(p))
 		return false;
 	/* The first entry of a log is the member list. */
