@@ -63,6 +63,16 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 	done
 }
 
+@test "kv-backup --help: the archive is restored into another store" {
+	kv-backup --help | sed -n 's/^  \$ //p' >examples
+	kv-set colour blue
+	head -n 1 examples | sh -e
+	kv-set colour red
+	tail -n 1 examples | sh -e
+	assert_equal "$(kv-get -d copy colour)" blue
+	assert_equal "$(kv-get colour)" red
+}
+
 @test "kv(7): a store is shared with a group" {
 	follow kv.7 'install -d' "s/staff/$(id -g)/"
 	kv-set -d mystore colour blue
@@ -74,6 +84,13 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 	follow kv.7 'chmod -R' 's/$/ s/'
 	kv-set size 7
 	run -0 find s ! -perm -060
+	assert_output ''
+}
+
+@test "kv(7): a group may read a store, but not write to it" {
+	kv-set colour blue
+	follow kv.7 'g+rX' 's/.*/chmod -R & s/'
+	run -0 find s ! -perm -040 -o -perm -020 -o -type d ! -perm -010
 	assert_output ''
 }
 
@@ -109,6 +126,14 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 	assert_equal "$(follow kv-get.1 'kv-get -- -' <<<other)" dash
 }
 
+@test "kv-del(1): only database 0 is emptied" {
+	kv-set --db 3 colour red
+	kv-set colour blue
+	follow kv-del.1 '--db 0' "s/^/kv-del --force --prefix '' /"
+	run -1 kv-get colour
+	assert_equal "$(kv-get --db 3 colour)" red
+}
+
 @test "kv-queue(1): jobs are added in several writes" {
 	mkdir photos
 	touch photos/a 'photos/b c' $'photos/d\ne'
@@ -118,10 +143,10 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 }
 
 @test "kv-queue(1): an urgent job runs first, and a shell gets jobs as data" {
-	kv-queue add mail: '$(touch injected)'
+	kv-queue add mail: '$(touch injected)  *'
 	kv-set "$(quoted kv-queue.1 urgent)" first
 	run -0 follow kv-queue.1 'sh -c' 's/\.\.\./echo/; s/^/kv-queue work --arg mail: /'
-	assert_output $'first\n$(touch injected)'
+	assert_output $'first\n$(touch injected)  *'
 }
 
 @test "kv-env(1): the options for protected names allow them" {
@@ -138,6 +163,13 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 	kv-set -d copy.kv app:stale 1
 	follow kv-formats.5 '| kv-set -d copy.kv' 's/--json/& --once/'
 	assert_equal "$(dump -d copy.kv)" $'app:colour\tblue'
+}
+
+@test "kv-query(7): groups are ranked by their sum" {
+	printf '%s\t{"city":"%s","total":%s}\n' a York 40 b York 50 c 'New York' 300 |
+		kv-set --bulk
+	run -0 follow kv-query.7 'sort -t' 's/^/kv-search --count-by city --sum total | /'
+	assert_output $'New York\t1\t300\nYork\t2\t90'
 }
 
 # bats test_tags=full
@@ -164,6 +196,15 @@ convert() {
 
 # bats test_tags=full
 @test "kv-import(7): INI is converted" { convert jc $'[db]\nport = 5432'; }
+
+@test "kv-import(7): keys are copied to and from a Redis port" {
+	kv-set -d first colour blue
+	start_server
+	unset KV_ADDR
+	KV_DIR=first follow kv-import.7 'redis-cli --pipe' "s/\$/ -p $port/"
+	KV_DIR=last follow kv-import.7 '--from-redis' "s/6379/$port/"
+	assert_equal "$(dump -d last)" $'colour\tblue'
+}
 
 @test "kv-import(7): each key is passed to etcdctl with its value" {
 	stand_in etcdctl 'printf "[%s]" "$@"'
@@ -230,6 +271,14 @@ convert() {
 		run -0 redis-cli -s s/kv.sock $mode
 		assert_output --partial colour
 	done
+}
+
+@test "kv-troubleshooting(7): the hash of a token admits its user" {
+	(umask 077 && head -c 30 /dev/urandom | base32 >file)
+	hash=$(follow kv-troubleshooting.7 --hash-token </dev/null)
+	echo "app $hash rw:" >users
+	start_server --users users
+	KV_TOKEN_FILE=./file kv-set -a "127.0.0.1:$port" colour blue
 }
 
 @test "kv-troubleshooting(7): a dump without its trailer is loaded" {
