@@ -250,6 +250,25 @@ static void groups_with_one_hash_stay_apart(void)
 	end();
 }
 
+/* Grouping remembers a member that all documents have. */
+static void a_common_member_is_counted_without_a_pass(void)
+{
+	struct slice has = slice_str("g"), some = slice_str("g=1");
+	const struct search_query count = {.where = &has, .nwhere = 1};
+	struct search_query groups = {
+		.count_by = has, .where = &some, .nwhere = 1, .limit = 8};
+
+	begin();
+	CHECK_INT(compare(&groups), 1);
+	CHECK_INT(compare(&count), 1);
+	groups.nwhere = 0;
+	CHECK_INT(compare(&groups), 1);
+	CHECK_INT(compare(&count), 0);
+	put_both("a:new", slice_str("{\"g\":1}"));
+	CHECK_INT(compare(&count), 1);
+	end();
+}
+
 static void an_index_that_lacks_little_is_completed(void)
 {
 	const struct search_query words = {.text = slice_str("other"),
@@ -355,6 +374,7 @@ TEST_MAIN(T(the_ends_of_a_sort_take_no_further_pass),
 	  T(damage_fails_only_the_queries_that_could_find_it),
 	  T(a_scan_finds_the_documents_of_the_index),
 	  T(groups_with_one_hash_stay_apart),
+	  T(a_common_member_is_counted_without_a_pass),
 	  T_FULL(an_index_that_lacks_little_is_completed),
 	  T(an_equality_finds_every_spelling_of_its_string),
 	  T_FULL(any_sequence_of_queries_agrees_with_the_index))
