@@ -82,7 +82,8 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 #define SHORT_BYTES 8192u
 
 /* Pages that are requested in advance, from this round-trip time on. They fill
- * the largest default TCP window. One keeps a nearer server busy. */
+ * the largest default TCP window. One keeps a nearer server busy in a dump,
+ * whose deadlines do not age; a Unix socket cannot buffer it. */
 #define AHEAD_PAGES 8u
 #define AHEAD_RTT_MS 5u
 
@@ -342,13 +343,17 @@ static int receive_reply(struct remote *r, const struct request *req,
 static int ask_ahead(struct remote *r, const struct request *req,
 		     uint64_t deadline_ms)
 {
-	unsigned pages = r->rtt_ms < AHEAD_RTT_MS ? 1 : AHEAD_PAGES;
+	bool is_tcp = r->addresses.items[r->at].host != NULL;
+	unsigned pages = r->rtt_ms < AHEAD_RTT_MS
+				 ? is_tcp && req->exact_deadlines
+				 : AHEAD_PAGES;
 	struct request next = *req;
 	struct buf lines = {0};
 	size_t sent;
 	int e;
 
-	if (r->lacks_next || r->lacks_progress || r->out.len >= SHORT_BYTES)
+	if (pages == 0 || r->lacks_next || r->lacks_progress ||
+	    r->out.len >= SHORT_BYTES)
 		return 0;
 	next.cursor = slice_str(CURSOR_NEXT);
 	for (; r->ahead < pages; r->ahead++)

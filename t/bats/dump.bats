@@ -20,6 +20,19 @@ setup() {
 	kv-get -d u --dump | cmp - dump
 }
 
+# bats test_tags=full
+@test "a dump that is paused does not delay the server's stop" {
+	store=t start_server
+	awk 'BEGIN { for (i = 0; i < 30000; i++) printf "%d\t%0300d\n", i, i }' | kv-set --bulk
+	mkfifo pipe
+	kv-get --dump >pipe 3>&- &
+	exec 8<pipe
+	head -n 9000 <&8 >/dev/null
+	store=t stop_server
+	exec 8<&-
+	run ! grep 'not reading their replies' t.log
+}
+
 @test "a dump goes through servers, with its deadlines" {
 	kv_dir=$PWD
 	store=t start_server
