@@ -91,30 +91,21 @@ static int raise_tally(void *arg, struct slice key)
 static int add_doc(void *arg, uint32_t doc)
 {
 	struct grouping *g = arg;
-
-	g->tally = (struct tally){.count = 1, .hit = hit_of(g->part, 0, doc)};
-	return member_read(g->scope, g->tally.hit, g->path, &g->room,
-			   g->scope->scan != NULL ? raise_tally : add_tally, g);
-}
-
-static int sum_doc(void *arg, uint32_t doc)
-{
-	struct grouping *g = arg;
 	const struct scope *s = g->scope;
 	struct json_values own, *v = &own;
 	int r;
 
 	g->tally = (struct tally){.count = 1, .hit = hit_of(g->part, 0, doc)};
 	r = member_json(s, g->tally.hit, &v);
-	if (r == KV_EDAMAGED)
+	if (r == KV_EDAMAGED && g->sums)
 		return scope_cannot_read(s, hit_key(s, g->tally.hit));
-	if (r == 0)
+	if (r == 0 && g->sums)
 		r = total_read(&g->total, g->tally.hit, v);
-	if (r != 0)
-		return r;
-	return s->query->count_by.data != NULL
-		       ? member_visit(v, g->path, &g->room, raise_tally, g)
-		       : total_add(&g->total, 0);
+	if (r != 0 || s->query->count_by.data == NULL)
+		return r != 0 ? r : total_add(&g->total, 0);
+	return member_visit(
+		v, g->path, &g->room,
+		s->scan != NULL || g->sums ? raise_tally : add_tally, g);
 }
 
 static int sum_selected(struct grouping *g)
@@ -124,9 +115,9 @@ static int sum_selected(struct grouping *g)
 
 	g->sums = true;
 	if (s->scan != NULL)
-		return select_scan(s, &g->part, sum_doc, g);
+		return select_scan(s, &g->part, add_doc, g);
 	for (g->part = 0; g->part < s->nparts && r == 0; g->part++)
-		r = doc_set_visit(&s->selected[g->part], sum_doc, g);
+		r = doc_set_visit(&s->selected[g->part], add_doc, g);
 	return r;
 }
 
@@ -333,14 +324,15 @@ static int answer_one_group(struct grouping *g, struct answer *a)
 static int count_groups(struct grouping *g, struct answer *a)
 {
 	const struct scope *s = g->scope;
+	const struct search_query *q = s->query;
 	int r = 0;
 
+	g->sums = s->scan != NULL && q->sum.data != NULL &&
+		  q->limit > UINT32_MAX && q->offset == 0;
 	if (s->scan != NULL)
-		r = s->query->sum.data != NULL && s->query->limit > UINT32_MAX
-			    ? sum_selected(g)
-			    : select_scan(s, &g->part, add_doc, g);
-	if (r == 0 && s->scan != NULL && s->query->nwhere == 0 &&
-	    !s->query->skip_damaged && g->grouped == s->scan->count) {
+		r = select_scan(s, &g->part, add_doc, g);
+	if (r == 0 && s->scan != NULL && q->nwhere == 0 && !q->skip_damaged &&
+	    g->grouped == s->scan->count) {
 		s->scan->common_path = g->path;
 		s->scan->documents = g->grouped;
 	}
