@@ -1,6 +1,6 @@
 /*
- * capability_test.c - FEATURES BY MODE in kv(7) says what the coordinators
- * declare. Run it from the top of the tree.
+ * capability_test.c - FEATURES BY MODE in kv-consistency(7) says what the
+ * coordinators declare. Run it from the top of the tree.
  */
 #include "test.h"
 
