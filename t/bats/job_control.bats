@@ -147,6 +147,15 @@ like_flock() {
 	done
 }
 
+@test "echo that is off keeps the terminal from no command that cannot wait" {
+	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "with the command"' >job
+	for line in 'kv-lock name sh job | cat' "trap '' TTIN; : | kv-lock name sh job"; do
+		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+			"stty -echo; $line; exit" 3>&-
+		assert_output --partial 'with the command'
+	done
+}
+
 @test "a command with no input has the terminal if its callers wait for it" {
 	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "with the command"' >job
 	for line in 'kv-lock name sh job </dev/null' 'echo job | xargs kv-lock name sh' \

@@ -50,7 +50,7 @@ static bool has_pipe(void)
 }
 
 /* A pager cannot wait for the terminal: a script around it would stop too. Nor
- * can openssl, which gives up its prompt, or a prompt that is already open. */
+ * can openssl, which gives up its prompt, or an open prompt before the pipe. */
 static bool neighbour_keeps_it(int fd)
 {
 	static const char *const pagers[] = {"less",	"more", "most", "pager",
@@ -59,7 +59,8 @@ static bool neighbour_keeps_it(int fd)
 	struct termios modes;
 
 	return process_group_has(pagers) ||
-	       (tcgetattr(fd, &modes) == 0 && !(modes.c_lflag & ECHO));
+	       (fd != STDIN_FILENO && !is_ignored(SIGTTIN) &&
+		tcgetattr(fd, &modes) == 0 && !(modes.c_lflag & ECHO));
 }
 
 /* Whether our caller goes on beside us, and cannot ask for the terminal. A
