@@ -68,6 +68,14 @@ questions() {
 	refute_output --partial 'in no group'
 }
 
+@test "a number that cannot be summed is an error only if there is a group" {
+	printf 'g:%s\t%s\n' 1 '{"t":"a","n":1}' 2 '{"n":1e9999}' | kv-set --bulk
+	run -1 kv-search -p g: --count-by misspelt --sum n
+	run -65 kv-search -p g: --count-by t --sum n
+	assert_output --partial "cannot sum 'g:2'"
+	run -65 kv-search -p g: --sum n
+}
+
 # bats test_tags=full
 @test "a process that keeps reading the log builds the index" {
 	# The warnings take passes for each member, and 32 are allowed.

@@ -99,8 +99,12 @@ static int add_doc(void *arg, uint32_t doc)
 	r = member_json(s, g->tally.hit, &v);
 	if (r == KV_EDAMAGED && g->sums)
 		return scope_cannot_read(s, hit_key(s, g->tally.hit));
-	if (r == 0 && g->sums)
-		r = total_read(&g->total, g->tally.hit, v);
+	if (r == 0 && g->sums &&
+	    (r = total_read(&g->total, g->tally.hit, v)) == KV_ETOOBIG &&
+	    !g->is_closed) {
+		g->sums = false; /* a second pass fails, if there is a group */
+		r = 0;
+	}
 	if (r != 0 || s->query->count_by.data == NULL)
 		return r != 0 ? r : total_add(&g->total, 0);
 	return member_visit(
@@ -113,7 +117,7 @@ static int sum_selected(struct grouping *g)
 	const struct scope *s = g->scope;
 	int r = 0;
 
-	g->sums = true;
+	g->sums = g->is_closed = true;
 	if (s->scan != NULL)
 		return select_scan(s, &g->part, add_doc, g);
 	for (g->part = 0; g->part < s->nparts && r == 0; g->part++)
@@ -267,7 +271,6 @@ static int sum_again(struct grouping *g, size_t first, size_t n)
 			       hash_index_hash(&g->index, key_of(g, &list[i])),
 			       i);
 	}
-	g->is_closed = true;
 	return sum_selected(g);
 }
 
