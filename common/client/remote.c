@@ -82,8 +82,8 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 #define SHORT_BYTES 8192u
 
 /* Pages that are requested in advance, from this round-trip time on. They fill
- * the largest default TCP window. One keeps a nearer server busy in a dump,
- * whose deadlines do not age; a Unix socket cannot buffer it. */
+ * the largest default TCP window. One keeps a nearer server busy, but an unread
+ * one holds its memory and delays its stop: see SCAN_EAGER. */
 #define AHEAD_PAGES 8u
 #define AHEAD_RTT_MS 5u
 
@@ -343,10 +343,7 @@ static int receive_reply(struct remote *r, const struct request *req,
 static int ask_ahead(struct remote *r, const struct request *req,
 		     uint64_t deadline_ms)
 {
-	bool is_tcp = r->addresses.items[r->at].host != NULL;
-	unsigned pages = r->rtt_ms < AHEAD_RTT_MS
-				 ? is_tcp && req->exact_deadlines
-				 : AHEAD_PAGES;
+	unsigned pages = r->rtt_ms < AHEAD_RTT_MS ? req->is_eager : AHEAD_PAGES;
 	struct request next = *req;
 	struct buf lines = {0};
 	size_t sent;

@@ -24,6 +24,8 @@ setup() {
 @test "a dump that is paused does not delay the server's stop" {
 	store=t start_server
 	awk 'BEGIN { for (i = 0; i < 30000; i++) printf "%d\t%0300d\n", i, i }' | kv-set --bulk
+	kv-get --dump >file
+	kv-get --dump | cmp - file
 	mkfifo pipe
 	kv-get --dump >pipe 3>&- &
 	exec 8<pipe

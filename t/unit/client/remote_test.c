@@ -153,21 +153,7 @@ static void *serve(void *arg)
 	return NULL;
 }
 
-static void listen_on_loopback(void)
-{
-	struct sockaddr_in sa = {.sin_family = AF_INET,
-				 .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-	socklen_t len = sizeof(sa);
-
-	close(server.listener);
-	server.listener = socket(AF_INET, SOCK_STREAM, 0);
-	CHECK(bind(server.listener, (struct sockaddr *)&sa, len) == 0);
-	CHECK(getsockname(server.listener, (struct sockaddr *)&sa, &len) == 0);
-	snprintf(server.address, sizeof(server.address), "127.0.0.1:%u",
-		 ntohs(sa.sin_port));
-}
-
-static void server_start(bool tcp, const char *const *steps)
+static void server_start(const char *const *steps)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 
@@ -183,14 +169,11 @@ static void server_start(bool tcp, const char *const *steps)
 	memcpy(sa.sun_path, server.path, sizeof(server.path));
 	server.listener = socket(AF_UNIX, SOCK_STREAM, 0);
 	CHECK(bind(server.listener, (struct sockaddr *)&sa, sizeof(sa)) == 0);
-	if (tcp)
-		listen_on_loopback();
 	CHECK(listen(server.listener, 8) == 0);
 	CHECK(pthread_create(&server.thread, NULL, serve, NULL) == 0);
 }
 
-#define SERVER(...) \
-	server_start(false, (const char *const[]){__VA_ARGS__, NULL})
+#define SERVER(...) server_start((const char *const[]){__VA_ARGS__, NULL})
 
 static kv *client(unsigned timeout_ms)
 {
@@ -558,13 +541,13 @@ static int ignore_item(void *arg, const struct item *item)
 	return 0;
 }
 
-static void a_dump_requests_a_page_in_advance(void)
+static void an_eager_scan_requests_a_page_in_advance(void)
 {
 	kv *db;
 
-	server_start(true, (const char *const[]){PAGE, AHEAD LAST_PAGE, NULL});
+	SERVER(PAGE, AHEAD LAST_PAGE);
 	db = client(5000);
-	CHECK_INT(client_scan(db, &(struct range){0}, SCAN_EXACT, ignore_item,
+	CHECK_INT(client_scan(db, &(struct range){0}, SCAN_EAGER, ignore_item,
 			      NULL, NULL),
 		  0);
 	CHECK_INT(server_stop(db), 2);
@@ -825,7 +808,7 @@ TEST_MAIN(T(the_interim_replies_of_retries_do_not_add_up),
 	  T(where_waiting_is_of_no_use_each_node_is_asked_once),
 	  T(a_reply_that_is_no_reply_is_not_understood),
 	  T(a_scan_goes_on_with_the_cursor),
-	  T(a_dump_requests_a_page_in_advance),
+	  T(an_eager_scan_requests_a_page_in_advance),
 	  T(a_scan_without_a_snapshot_continues_on_another_connection),
 	  T(a_scan_with_a_limit_asks_for_no_more),
 	  T(a_scan_ends_with_what_its_function_returns),
