@@ -274,10 +274,9 @@ static int sum_again(struct grouping *g, size_t first, size_t n)
 	return sum_selected(g);
 }
 
-static int write_sums(struct grouping *g, const struct tally *list,
+static int write_sums(struct grouping *g, const struct tally *list, size_t n,
 		      struct answer *a)
 {
-	size_t n = a->result.nhits;
 	struct search_text *texts =
 		scope_reserve(g->scope, &a->texts, n * sizeof(*texts));
 	int r = texts != NULL ? 0 : KV_ENOMEM;
@@ -307,7 +306,7 @@ static int answer_groups(struct grouping *g, struct answer *a)
 		return r;
 	if (!g->sums)
 		r = sum_again(g, skipped, a->result.nhits);
-	return r != 0 ? r : write_sums(g, list + skipped, a);
+	return r != 0 ? r : write_sums(g, list + skipped, a->result.nhits, a);
 }
 
 static int answer_one_group(struct grouping *g, struct answer *a)
@@ -321,7 +320,7 @@ static int answer_one_group(struct grouping *g, struct answer *a)
 	r = sum_selected(g);
 	*a->result.hits = (struct search_hit){slice_str(""),
 					      (double)select_count(s), &all};
-	return r != 0 ? r : write_sums(g, &(struct tally){0}, a);
+	return r != 0 ? r : write_sums(g, &(struct tally){0}, 1, a);
 }
 
 static int count_groups(struct grouping *g, struct answer *a)
