@@ -195,7 +195,8 @@ like_flock() {
 			"kv-lock $option --ttl 3 name sh job; cat ended; wait -f %1; echo status \$?" 3>&-
 		assert_output --partial terminated
 		assert_output --partial 'terminating the command, which was suspended'
-		assert_output --partial 'status 75'
+		# bash reports a job that ends before the wait, and forgets it.
+		assert_output --regexp '(status|Exit) 75'
 	done
 }
 
