@@ -170,6 +170,14 @@ warns() {
 	silent 'n\n7\n'
 }
 
+@test "a long file is loaded again with --type without a warning" {
+	rows="n,code\n$(seq 10010 | sed 's/.*/&,&/')\n"
+	import "$rows" --numbers
+	run -0 import "$rows" --numbers --type code=text
+	assert_output ''
+	assert_equal "$(kv-get -c)" 10010
+}
+
 @test "loading a file again with --type overwrites no other file" {
 	january='day,payee,sum\n1/2/2026,"Rent, flat",1.200\n1/3/2026,Tram,\n'
 	import "$january" --numbers

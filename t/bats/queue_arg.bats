@@ -66,6 +66,7 @@ warnings() {
 	done
 	assert_equal "$(warnings su app -c 'gzip {}')" 1
 	assert_equal "$(warnings su app -c)" 1
+	assert_equal "$(warnings su app --command 'gzip {}')" 1
 	assert_equal "$(warnings runuser -l app --command='gzip {}')" 1
 	assert_equal "$(warnings script -qec 'gzip {/}' /dev/null)" 1
 	assert_equal "$(warnings ssh -p 22 host gzip {} -v)" 1
@@ -84,6 +85,8 @@ warnings() {
 	assert_equal "$(warnings su app -c 'gzip "$0"' {})" 0
 	assert_equal "$(warnings runuser -u app -- gzip -c {})" 0
 	assert_equal "$(warnings ssh -i key -v root@{} uptime)" 0
+	assert_equal "$(warnings ssh)" 0
+	assert_equal "$(warnings ssh -p)" 0
 }
 
 @test "-I warns once if commands read the job from their input" {

@@ -35,6 +35,9 @@ questions() {
 	first_filter -w '!n' --values
 	first_filter -p o: --count-by u.c --sum n
 	first_filter -p o: --count-by u.c --sum n --offset 1 -n 2
+	first_filter -p o: --count-by u.c --sum n --offset 1
+	first_filter -p o: --count-by u.c --sum '"n'
+	first_filter -p o:11 --sum n
 	first_filter -p few: --count-by n
 	first_filter -p o:29 --columns n,u.c --sort n
 	first_filter -w 'n>95' -w 'u.c!=c1' --sum n
@@ -57,6 +60,15 @@ questions() {
 	assert_output --partial 'building the search index'
 	has_index
 	questions | diff drafted -
+}
+
+@test "exports with a limit or a prefix count towards the index" {
+	for option in -n5 -po:; do
+		rm -f s/search.*
+		set_attribute s user.kv.drafts 2
+		kv-search "$option" --columns n >/dev/null
+		has_index
+	done
 }
 
 @test "a match in two groups does not hide one that is in none" {

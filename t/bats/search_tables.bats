@@ -36,6 +36,12 @@ sheets() {
 	assert_output "$(seq 51 100)"
 }
 
+@test "CSV keeps tabs and newlines, and escapes other control characters" {
+	kv-set -d s control $'a\tb\nc\ed'
+	run -0 kv-get -d s --csv -p control
+	assert_output $'key,value\ncontrol,"a\tb\nc\\033d"'
+}
+
 @test "CSV has a header, and no formula unless it is exact" {
 	kv-set -d s @k '{"=a":"=1+1","n":-1e2,"t":"x,\"y\""}'
 	run -0 kv-search -d s --columns =a,n,t --csv
