@@ -188,15 +188,16 @@ like_flock() {
 }
 
 @test "a suspended command gets SIGTERM when its lease ends, and kv-lock says why" {
+	# bash's wait returns at once for a job that it last saw stopped.
+	await='tail --pid="$pid" -s 0.1 -f /dev/null'
 	mkfifo ended
 	echo 'trap "echo terminated >ended; exit" TERM; echo ready ready; read -r _' >job
 	for option in '' --foreground; do
 		run -0 env --default-signal HISTFILE= "$tests/terminal" 24 80 ready $'\32' bash --norc -ic \
-			"kv-lock $option --ttl 3 name sh job; cat ended; wait -f %1; echo status \$?" 3>&-
+			"kv-lock $option --ttl 3 name sh job; pid=\$(jobs -p); cat ended; $await; jobs" 3>&-
 		assert_output --partial terminated
 		assert_output --partial 'terminating the command, which was suspended'
-		# bash reports a job that ends before the wait, and forgets it.
-		assert_output --regexp '(status|Exit) 75'
+		assert_output --partial 'Exit 75'
 	done
 }
 
