@@ -25,6 +25,7 @@ class Series:
     name: str
     jobs: list[Job]
     start: str = IMPORT  # creates it, before any server runs
+    min_cpu: float = 0  # it is repeated until it has used so many seconds
 
 
 EXPIRE_ONE = "kv-set --ttl 0.01 session:1 ada; sleep 0.02"
@@ -102,7 +103,8 @@ SERIES = [
             before=f"kv-set --bulk --prefix old: tenth; {WORDS}"),
         *searches(", prefix deleted"),
     ]),
-    Series("parallel", [
+    # In a small store, chance decides how many of them write an index.
+    Series("parallel", min_cpu=1, jobs=[
         Job("eight parallel first searches",
             "seq -f w%g 8 | xargs -P 8 -n 1 kv-search -t 120 -c | sort"),
     ]),

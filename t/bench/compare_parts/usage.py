@@ -19,6 +19,11 @@ PR_SET_CHILD_SUBREAPER = 36
 IDLE_S = 0.11
 IDLE_SHARE = 0.02
 SETTLE_S = 120
+# A server trims its heap each second. Heaps that grew by more than TRIM_KIB
+# get TRIM_S idle seconds for that, or chance would decide whether the next job
+# is charged for the memory. After two idle seconds, a server would compact.
+TRIM_KIB = 4 << 10
+TRIM_S = 1.2
 # Runs a command as our adopted child, once its input is closed. The peak
 # memory of a direct child would include that of Python.
 ORPHAN = '{ read -r; exec bash -eo pipefail -c "$0"; } <&0 >&"$1" & echo $!'
@@ -63,6 +68,10 @@ def cpu_of(pids: set[int]) -> float:
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
+def heap_of(pids: set[int]) -> int:
+    return proc_sum(pids, "status", "RssAnon")
+
+
 class Processes:
     """The children that were started with one environment."""
 
@@ -87,16 +96,20 @@ class Processes:
         self.exited_memory = max(self.exited_memory, used.ru_maxrss * 1024)
         return status
 
-    def settle(self) -> set[int]:
+    def settle(self, heap_kib: int) -> set[int]:
         """Waits until only the daemons are left, and idle. Returns them."""
         end = time.monotonic() + SETTLE_S
+        idle_s = 0.0
         while time.monotonic() < end:
             pids = self.living()
             before = cpu_of(pids)
             if pids or self.daemons:
                 time.sleep(IDLE_S)
             is_idle = cpu_of(pids) - before < IDLE_S * IDLE_SHARE
-            is_settled = (is_idle and len(pids) == self.daemons
+            idle_s += IDLE_S if is_idle else 0
+            is_trimmed = (idle_s >= TRIM_S
+                          or heap_of(pids) <= heap_kib + TRIM_KIB)
+            is_settled = (is_idle and is_trimmed and len(pids) == self.daemons
                           and pids == self.living())
             # One that is exiting has lost its environment already.
             for pid in children():
@@ -120,6 +133,7 @@ class Processes:
         for pid in daemons:
             Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets VmHWM
         self.exited_memory = 0
+        heap_kib = heap_of(daemons)
         before = self.totals(daemons)
         with open(os.memfd_create("out"), "rb") as out:
             with subprocess.Popen(
@@ -133,7 +147,7 @@ class Processes:
                 raise JobFailed(f"with PATH={self.env['PATH']}: {command}")
             out.seek(0)
             output = out.read()
-        daemons = self.settle()
+        daemons = self.settle(heap_kib)
         cpu, passed, dirtied = (now - then for now, then
                                 in zip(self.totals(daemons), before))
         memory = proc_sum(daemons, "status", "VmHWM") * 1024
