@@ -352,15 +352,21 @@ static void a_repeated_repair_resumes(void)
 	in_each_cluster(repeat_a_repair);
 }
 
+/* Leaves it stopped. */
+static void restore_from_copy(unsigned node)
+{
+	sim_back_up(net, node);
+	sim_crash(net, node, SIM_KILL);
+	sim_restore(net, node, SIM_FILES);
+}
+
 static void restore_a_learner(unsigned members)
 {
 	unsigned node = voter(0);
 
 	(void)members;
 	begin_and_abandon(CLUSTER_REPAIR, node);
-	sim_back_up(net, node);
-	sim_crash(net, node, SIM_KILL);
-	sim_restore(net, node, SIM_FILES);
+	restore_from_copy(node);
 	CHECK_INT(sim_start(net, node), 0);
 	set_rate(0);
 	pass(2000);
@@ -378,9 +384,7 @@ static void restore_a_repaired_node_unseen(unsigned members)
 	begin_and_abandon(CLUSTER_REPAIR, node);
 	finish_copies();
 	id = member(node)->id;
-	sim_back_up(net, node);
-	sim_crash(net, node, SIM_KILL);
-	sim_restore(net, node, SIM_FILES);
+	restore_from_copy(node);
 	pass(100);
 	model.of[node].is_unreported = false;
 	CHECK(!insist(CLUSTER_REPAIR, node)->done);
@@ -397,9 +401,7 @@ static void restore_a_learner_during_the_wait(unsigned members)
 	begin_and_abandon(CLUSTER_REPAIR, node);
 	op = submit(CLUSTER_REPAIR, node).op;
 	pass(100);
-	sim_back_up(net, node);
-	sim_crash(net, node, SIM_KILL);
-	sim_restore(net, node, SIM_FILES);
+	restore_from_copy(node);
 	CHECK_INT(sim_start(net, node), 0);
 	set_rate(0);
 	pass(2000);
