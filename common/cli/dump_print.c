@@ -90,13 +90,12 @@ int print_dump(struct printer *p, const struct range *range)
 				 (p->scan_flags & SCAN_DATABASE_0) != 0},
 	};
 	struct range whole = whole_range(range);
-	bool is_file = lseek(p->out.fd, 0, SEEK_CUR) >= 0;
-	unsigned flags =
-		p->scan_flags | SCAN_EXACT | (is_file ? SCAN_EAGER : 0);
-	int r = d.sum != NULL ? client_scan(p->db, &whole, flags, add_record,
-					    print_page, &d)
-			      : err_no_memory("a dump");
+	int r;
 
+	r = d.sum != NULL
+		    ? client_scan(p->db, &whole, p->scan_flags | SCAN_EXACT,
+				  add_record, print_page, &d)
+		    : err_no_memory("a dump");
 	if (r == 0 && d.floor_damaged)
 		r = err_set(KV_EDAMAGED, "cannot dump the token floor: it is "
 					 "damaged; run 'kv-serve --check'");

@@ -83,7 +83,6 @@ enum scan_flag {
 	SCAN_DATABASE_0 = 2, /* items of the other databases are left out */
 	SCAN_DAMAGED = 4,    /* damaged items are passed on, and are no error */
 	SCAN_INTERLEAVED = 8, /* `after_page` may use the kv after any page */
-	SCAN_EAGER = 16,      /* the functions never wait for a reader */
 };
 typedef int client_item_fn(void *arg, const struct item *item);
 int client_scan(kv *db, const struct range *range, unsigned flags,

@@ -164,7 +164,6 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 		.range = *range,
 		.has_range = true,
 		.exact_deadlines = (s->flags & SCAN_EXACT) != 0,
-		.is_eager = (s->flags & SCAN_EAGER) != 0,
 	};
 	uint64_t left = range->limit != 0 ? range->limit : UINT64_MAX;
 	/* The server would count the items that are left out. */

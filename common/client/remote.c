@@ -82,8 +82,7 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 #define SHORT_BYTES 8192u
 
 /* Pages that are requested in advance, from this round-trip time on. They fill
- * the largest default TCP window. One keeps a nearer server busy, but an unread
- * one holds its memory and delays its stop: see SCAN_EAGER. */
+ * the largest default TCP window. */
 #define AHEAD_PAGES 8u
 #define AHEAD_RTT_MS 5u
 
@@ -339,21 +338,20 @@ static int receive_reply(struct remote *r, const struct request *req,
 	return e;
 }
 
-/* Keeps requests for further pages under way. 0 or errno. */
+/* Keeps AHEAD_PAGES requests for further pages under way. 0 or errno. */
 static int ask_ahead(struct remote *r, const struct request *req,
 		     uint64_t deadline_ms)
 {
-	unsigned pages = r->rtt_ms < AHEAD_RTT_MS ? req->is_eager : AHEAD_PAGES;
 	struct request next = *req;
 	struct buf lines = {0};
 	size_t sent;
 	int e;
 
-	if (pages == 0 || r->lacks_next || r->lacks_progress ||
+	if (r->rtt_ms < AHEAD_RTT_MS || r->lacks_next || r->lacks_progress ||
 	    r->out.len >= SHORT_BYTES)
 		return 0;
 	next.cursor = slice_str(CURSOR_NEXT);
-	for (; r->ahead < pages; r->ahead++)
+	for (; r->ahead < AHEAD_PAGES; r->ahead++)
 		json_request_write(&lines, &next, now_for(req));
 	e = buf_failed(&lines) ? ENOMEM
 			       : socket_send(&r->socket, buf_slice(&lines),

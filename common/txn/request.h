@@ -378,7 +378,6 @@ struct request {
 	/* It continues the client's last scan, with the cursor of its
 	 * reply. More such pages will follow, and may be fetched in advance. */
 	bool reads_ahead;
-	bool is_eager; /* see SCAN_EAGER */
 	/* Info returns histograms and the slow log instead. */
 	bool wants_timings;
 	/* The client accepts interim replies: see task_progress(). */

@@ -32,7 +32,6 @@
 #define SLOWLY "~" /* before lines: a moment passes before each */
 #define LATE "@"   /* before a line: LATE_MS pass before it */
 #define LATE_MS 700
-#define AHEAD ">" /* before a line: the next page is requested before it */
 
 #define STEPS_MAX 12
 
@@ -120,12 +119,6 @@ static void *serve(void *arg)
 			break;
 		if (!read_request(fd))
 			break;
-		if (step[0] == AHEAD[0]) {
-			if (strstr(server.last, "\"next\"") == NULL &&
-			    !read_line(fd))
-				break;
-			step++;
-		}
 		if (step[0] == LATE[0]) {
 			usleep(LATE_MS * 1000);
 			step++;
@@ -534,26 +527,6 @@ static void a_scan_goes_on_with_the_cursor(void)
 	CHECK(strstr(server.last, "\"cursor\":\"c1\"") != NULL);
 }
 
-static int ignore_item(void *arg, const struct item *item)
-{
-	(void)arg;
-	(void)item;
-	return 0;
-}
-
-static void an_eager_scan_requests_a_page_in_advance(void)
-{
-	kv *db;
-
-	SERVER(PAGE, AHEAD LAST_PAGE);
-	db = client(5000);
-	CHECK_INT(client_scan(db, &(struct range){0}, SCAN_EAGER, ignore_item,
-			      NULL, NULL),
-		  0);
-	CHECK_INT(server_stop(db), 2);
-	CHECK(strstr(server.last, "\"cursor\":\"next\"") != NULL);
-}
-
 static void a_scan_with_a_limit_asks_for_no_more(void)
 {
 	struct kv_range one = {.limit = 1};
@@ -808,7 +781,6 @@ TEST_MAIN(T(the_interim_replies_of_retries_do_not_add_up),
 	  T(where_waiting_is_of_no_use_each_node_is_asked_once),
 	  T(a_reply_that_is_no_reply_is_not_understood),
 	  T(a_scan_goes_on_with_the_cursor),
-	  T(an_eager_scan_requests_a_page_in_advance),
 	  T(a_scan_without_a_snapshot_continues_on_another_connection),
 	  T(a_scan_with_a_limit_asks_for_no_more),
 	  T(a_scan_ends_with_what_its_function_returns),
