@@ -147,9 +147,25 @@ like_flock() {
 	done
 }
 
+@test "a prompt that is open after the pipe keeps the terminal" {
+	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command" >&2
+		kill "$(cat pid)"' >job
+	echo 'echo $$ >pid; read -r _ </dev/tty' >ask
+	echo 'until [ -s pid ] && grep -q "^State:.S" "/proc/$(cat pid)/status"; do :; done
+		exec "$@"' >later
+	sh prepare
+	for prefix in 'kv-lock name' 'kv-queue work q:'; do
+		rm -f pid
+		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+			"sh later $prefix sh job | sh ask; exit 0" 3>&-
+		assert_output --partial 'not with the command'
+	done
+}
+
 @test "echo that is off keeps the terminal from no command that cannot wait" {
 	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "with the command"' >job
-	for line in 'kv-lock name sh job | cat' "trap '' TTIN; : | kv-lock name sh job"; do
+	for line in 'kv-lock name sh job | cat' 'kv-lock name sh job <job | cat' \
+		"trap '' TTIN; : | kv-lock name sh job"; do
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
 			"stty -echo; $line; exit" 3>&-
 		assert_output --partial 'with the command'

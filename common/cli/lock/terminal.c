@@ -18,15 +18,15 @@
  * long. */
 #define SELF_STOP_MS 2000u
 
+static int own = -1; /* /dev/tty, non-blocking */
+
 int terminal_find(void)
 {
-	static int own = -1;
-
+	if (own < 0)
+		own = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
 		if (isatty(fd))
 			return fd;
-	if (own < 0)
-		own = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	return own;
 }
 
@@ -38,29 +38,31 @@ static bool is_ignored(int sig)
 	       action.sa_handler == SIG_IGN;
 }
 
-static bool has_pipe(void)
+static bool is_pipe(int fd)
 {
 	struct stat st;
 
-	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		if (fstat(fd, &st) == 0 &&
-		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
-			return true;
-	return false;
+	return fstat(fd, &st) == 0 &&
+	       (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode));
 }
 
 /* A pager cannot wait for the terminal: a script around it would stop too. Nor
- * can openssl, which gives up its prompt, or an open prompt before the pipe. */
-static bool neighbour_keeps_it(int fd)
+ * can openssl, or an open prompt. Linux refuses even an empty read while a
+ * prompt waits in one. Echo says less, since it is off in a key binding too. */
+static bool neighbour_keeps_it(void)
 {
 	static const char *const pagers[] = {"less",	"more", "most", "pager",
 					     "fzf",	"fzy",	"peco", "sk",
 					     "openssl", NULL};
 	struct termios modes;
 
-	return process_group_has(pagers) ||
-	       (fd != STDIN_FILENO && !is_ignored(SIGTTIN) &&
-		tcgetattr(fd, &modes) == 0 && !(modes.c_lflag & ECHO));
+	if (process_group_has(pagers))
+		return true;
+	if (is_ignored(SIGTTIN) || tcgetpgrp(own) != getpgrp())
+		return false;
+	return read(own, &modes, 0) < 0 ||
+	       (is_pipe(STDIN_FILENO) && tcgetattr(own, &modes) == 0 &&
+		!(modes.c_lflag & ECHO));
 }
 
 /* Whether our caller goes on beside us, and cannot ask for the terminal. A
@@ -95,9 +97,10 @@ void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 	if (fd < 0)
 		return;
 	if (is_shared < 0)
-		is_shared =
-			caller_keeps_it(needs_keys) ||
-			(has_pipe() && (needs_keys || neighbour_keeps_it(fd)));
+		is_shared = caller_keeps_it(needs_keys) ||
+			    ((is_pipe(STDIN_FILENO) || is_pipe(STDOUT_FILENO) ||
+			      is_pipe(STDERR_FILENO)) &&
+			     (needs_keys || neighbour_keeps_it()));
 	t->is_shared = is_shared;
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
