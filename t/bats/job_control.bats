@@ -54,6 +54,28 @@ same_as() {
 	kv-get q:job
 }
 
+@test "^C ends a worker whose command catches it and succeeds" {
+	printf 'q:%s\t1\n' a b | kv-set --bulk
+	run -254 env --default-signal "$tests/terminal" 24 80 ready $'\3' kv-queue work q: \
+		sh -c 'trap "exit 0" INT; echo ready ready; read -r _ </dev/tty' 3>&-
+	assert_equal "$(kv-get -k -p q:)" q:b
+}
+
+@test "--foreground forwards a hangup to the command of a session leader" {
+	echo 'trap ": >hung-up; exit" HUP; echo ready; while :; do sleep 0.01; done' >job
+	python3 - <<-'END' 3>&-
+		import os, pty, signal
+		signal.signal(signal.SIGHUP, signal.SIG_DFL)
+		pid, master = pty.fork()
+		if pid == 0:
+		    os.execlp("kv-lock", "kv-lock", "--foreground", "name", "sh", "job")
+		os.read(master, 1)
+		os.close(master)
+		os.waitpid(pid, 0)
+	END
+	[ -e hung-up ]
+}
+
 @test "a parallel job that needs the terminal says so, and ^C ends it" {
 	kv-set q:a 1
 	kv-set q:b 1
@@ -129,6 +151,7 @@ like_flock() {
 	sh prepare
 	for line in 'python3 caller kv-lock name sh job' 'python3 caller sh -c "kv-lock name sh job; exit"' \
 		'kv-queue work --drain INT q: sh job | cat' \
+		'sh prepare; kv-queue work --drain INT q: sh job </dev/null' \
 		'{ until [ -e asking ]; do :; done; exec kv-lock name sh job; } | ./openssl'; do
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c "$line; exit" 3>&-
 		assert_output --partial 'not with the command'
@@ -139,6 +162,9 @@ like_flock() {
 	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command"; : >over' >job
 	printf '#!/bin/sh\n: >asking; until [ -e over ]; do :; done\n' >openssl
 	chmod +x openssl
+	run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+		'stty -echo; kv-lock name sh job <job | cat; exit' 3>&-
+	assert_output --partial 'not with the command'
 	for first in ./openssl '{ stty -echo; . ./openssl; }'; do
 		rm -f asking over
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
@@ -160,12 +186,16 @@ like_flock() {
 			"sh later $prefix sh job | sh ask; exit 0" 3>&-
 		assert_output --partial 'not with the command'
 	done
+	# A filter of typed input is no prompt.
+	rm pid
+	run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+		'sh ask | sh later kv-lock name sh job; exit' 3>&-
+	refute_output --partial 'not with the command'
 }
 
 @test "echo that is off keeps the terminal from no command that cannot wait" {
 	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "with the command"' >job
-	for line in 'kv-lock name sh job | cat' 'kv-lock name sh job <job | cat' \
-		"trap '' TTIN; : | kv-lock name sh job"; do
+	for line in 'kv-lock name sh job | cat' "trap '' TTIN; : | kv-lock name sh job"; do
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
 			"stty -echo; $line; exit" 3>&-
 		assert_output --partial 'with the command'
@@ -179,6 +209,13 @@ like_flock() {
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c "$line; exit" 3>&-
 		assert_output --partial 'with the command'
 	done
+}
+
+@test "each job of a worker gets the terminal" {
+	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "$KV_KEY" >>had' >job
+	printf 'q:%s\t1\n' a b | kv-set --bulk
+	env --default-signal "$tests/terminal" 24 80 never x sh -c 'kv-queue work q: sh job | cat' 3>&-
+	assert_equal "$(xargs <had)" 'q:a q:b'
 }
 
 @test "the caller gets the terminal back when kv-lock is killed" {
@@ -200,7 +237,10 @@ like_flock() {
 @test "^C reaches the script, whatever the command makes of it" {
 	echo 'trap "exit $1" INT; echo ready ready; read -r _' >job
 	like_flock 3 cancelled $'\3' bash -c 'trap "echo cancelled; exit 3" INT; $lock sh job 0; exit 0'
-	run -0 env --default-signal "$tests/terminal" 24 80 ready $'\3' kv-lock name sh job 0 3>&-
+	for option in '' --foreground; do
+		run -0 env --default-signal "$tests/terminal" 24 80 ready $'\3' \
+			kv-lock ${option:+"$option"} name sh job 0 3>&-
+	done
 }
 
 @test "a suspended command gets SIGTERM when its lease ends, and kv-lock says why" {

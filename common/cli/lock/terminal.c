@@ -38,17 +38,20 @@ static bool is_ignored(int sig)
 	       action.sa_handler == SIG_IGN;
 }
 
-static bool is_pipe(int fd)
+static bool has_pipe(void)
 {
 	struct stat st;
 
-	return fstat(fd, &st) == 0 &&
-	       (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode));
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		if (fstat(fd, &st) == 0 &&
+		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
+			return true;
+	return false;
 }
 
 /* A pager cannot wait for the terminal: a script around it would stop too. Nor
- * can openssl, or an open prompt. Linux refuses even an empty read while a
- * prompt waits in one. Echo says less, since it is off in a key binding too. */
+ * can openssl, or an open prompt. Linux refuses even an empty read while one is
+ * reading. Before the pipe that may be a mere filter, so there echo decides. */
 static bool neighbour_keeps_it(void)
 {
 	static const char *const pagers[] = {"less",	"more", "most", "pager",
@@ -56,13 +59,11 @@ static bool neighbour_keeps_it(void)
 					     "openssl", NULL};
 	struct termios modes;
 
-	if (process_group_has(pagers))
-		return true;
-	if (is_ignored(SIGTTIN) || tcgetpgrp(own) != getpgrp())
-		return false;
-	return read(own, &modes, 0) < 0 ||
-	       (is_pipe(STDIN_FILENO) && tcgetattr(own, &modes) == 0 &&
-		!(modes.c_lflag & ECHO));
+	return process_group_has(pagers) ||
+	       (!is_ignored(SIGTTIN) && tcgetpgrp(own) == getpgrp() &&
+		(isatty(STDIN_FILENO) ? read(own, &modes, 0) < 0
+				      : tcgetattr(own, &modes) == 0 &&
+						!(modes.c_lflag & ECHO)));
 }
 
 /* Whether our caller goes on beside us, and cannot ask for the terminal. A
@@ -97,10 +98,9 @@ void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 	if (fd < 0)
 		return;
 	if (is_shared < 0)
-		is_shared = caller_keeps_it(needs_keys) ||
-			    ((is_pipe(STDIN_FILENO) || is_pipe(STDOUT_FILENO) ||
-			      is_pipe(STDERR_FILENO)) &&
-			     (needs_keys || neighbour_keeps_it()));
+		is_shared =
+			caller_keeps_it(needs_keys) ||
+			(has_pipe() && (needs_keys || neighbour_keeps_it()));
 	t->is_shared = is_shared;
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
