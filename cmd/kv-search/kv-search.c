@@ -72,8 +72,8 @@ static int search(struct search_command *job, kv *db, uint64_t *total)
 	if (kv_search_was_stale(db))
 		fprintf(stderr, "kv-search: stale answer: the node may lack "
 				"recent writes\n");
-	if (r == KV_ETOOBIG && job->search.values && !job->table.values &&
-	    job->table.ncolumns != 0 && err_cause() == CAUSE_REPLY_LIMIT)
+	if (r == KV_ETOOBIG && job->table.ncolumns != 0 && !job->table.values &&
+	    err_cause() == CAUSE_REPLY_LIMIT)
 		return explain_reply_limit();
 	return r;
 }

@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "types/part.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -242,12 +243,10 @@ static void warn_of_duplicates(struct reader *r)
 int reader_next(struct reader *r, struct change *out)
 {
 	struct source *s = &r->source;
-	int code = r->format == INPUT_CHANGES
-			   ? err_set(KV_EDATA,
-				     "%s is a change stream, not records",
-				     s->in.name)
-			   : formats[r->format].parser->next(s, r->state, out);
+	int code;
 
+	assert(r->format != INPUT_CHANGES);
+	code = formats[r->format].parser->next(s, r->state, out);
 	if (code == 1 && out->key.len == 0)
 		code = source_fail(s, KV_EDATA, "the key is empty");
 	if (code == 0 && r->duplicates.count != 0)

@@ -485,8 +485,7 @@ static int settle_import(struct store *s, struct found *found)
 		s->segs.next_number = 1;
 		return look(s, found, false);
 	}
-	r = found->incoming && s->duties.writes ? import_clear(s->fs, s->dir)
-						: 0;
+	r = s->duties.writes ? import_clear(s->fs, s->dir) : 0;
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot clear '%s/%s'", s->dir, IMPORT_DIR);
 }
