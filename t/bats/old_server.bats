@@ -21,3 +21,16 @@ setup() {
 	assert_output --partial 'warning: cannot raise the token floor'
 	assert_equal "$(cat stored)" '[["a", "1"]]'
 }
+
+@test "kv-ls and a filter say that the server is too old" {
+	run -69 "$tests/old_server" kv-ls
+	assert_output 'kv-ls: the server is too old: upgrade it'
+	run -2 "$tests/old_server" kv-search --where n=1
+	assert_output --partial 'the server is too old to filter; upgrade it'
+}
+
+@test "a deletion in chunks does without the fields that the server lacks" {
+	run -0 "$tests/old_server" kv-del -c -f -p '' --chunk 10
+	assert_output 2
+	assert_equal "$(cat deleted)" 'lasting session'
+}
