@@ -120,6 +120,12 @@ assert_copied() {
 	assert_output 1-0
 }
 
+@test "an error about a key of Redis names no line" {
+	redis set k v
+	run -65 copy --strip-prefix other:
+	assert_output 'kv-set: the key does not begin with the --strip-prefix'
+}
+
 @test "a Redis that is down is named as such, and options that do not apply are refused" {
 	run -69 kv-set -d s --bulk --from-redis unix:none.sock
 	assert_output --regexp 'none.sock.*; is Redis running there\?$'

@@ -34,6 +34,8 @@ warns() {
 @test "--header keeps indentation between tabs" {
 	silent '1\t  web: \n2\t    image\n' --header n,text
 	assert_equal "$(first)" '{"n":"1","text":"  web: "}'
+	silent '1\t a\n2\tb\n3\tc\n' --header n,text
+	assert_equal "$(first)" '{"n":"1","text":" a"}'
 	silent '1\t  "a": 1\n' --header n,text --no-quotes
 	assert_equal "$(first)" '{"n":"1","text":"  \"a\": 1"}'
 }
@@ -340,4 +342,42 @@ megabytes() {
 	assert_output --partial '1152 MiB (use --chunk)'
 	run -65 kv-set --bulk < <(megabytes 1151)
 	assert_output --partial 'line 1152 '
+}
+
+@test "of two delimiters that fit all rows, the one with more columns is taken" {
+	silent 'a;b;c,d\ne;f;g,h\n'
+	assert_equal "$(first)" '{"a":"e","b":"f","c,d":"g,h"}'
+	silent '"a"\t,b\tc\n"e"\t,f\tg\n'
+	assert_equal "$(first)" '{"a":"e",",b":",f","c":"g"}'
+}
+
+@test "a first column without a name is stored where it has a value" {
+	silent ',a\n,1\nx,2\n'
+	assert_equal "$(first)" '{"a":"1"}'
+	assert_equal "$(kv-get 0000000002)" '{"":"x","a":"2"}'
+}
+
+@test "rows that are longer than the sample of the layout are stored whole" {
+	for n in 1 2 3; do printf '%s,%0700000d\n' $n 7; done >rows
+	kv-set --bulk --format csv rows
+	assert_equal "$(kv-get 3 | wc -c)" 700000
+}
+
+@test "a wider row suggests --skip-lines only at the top" {
+	printf 'a,1\nb,2,3\nc,2,3\nd,2,3\n' >rows
+	run -65 kv-set --bulk --format csv --header k,v --key k rows
+	assert_output --regexp 'line 2 .* 3 columns instead of 2'
+	refute_output --partial skip-lines
+}
+
+@test "the error for an unknown column lists only the start of a wide header" {
+	run -65 import "$(seq -s , -f 'c%g' 500)\n$(seq -s , 500)\n" --numbers --type nope=text
+	assert_output --regexp "no column 'nope', only 'c1', 'c2', .*'$"
+	refute_output --partial c500
+}
+
+@test "a short value that is no row is reported as overwritten" {
+	kv-set 0000000001 x
+	run -0 import 'n\n7\n' --numbers --type n=text
+	assert_output --partial 'earlier import'
 }

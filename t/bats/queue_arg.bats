@@ -85,6 +85,7 @@ warnings() {
 	assert_equal "$(warnings su app -c 'gzip "$0"' {})" 0
 	assert_equal "$(warnings runuser -u app -- gzip -c {})" 0
 	assert_equal "$(warnings ssh -i key -v root@{} uptime)" 0
+	assert_equal "$(warnings sh -c)" 0
 	assert_equal "$(warnings ssh)" 0
 	assert_equal "$(warnings ssh -p)" 0
 }
