@@ -32,6 +32,8 @@ sheets() {
 	start_server --max-memory 64M
 	run -65 kv-search --columns n
 	assert_output --partial 'page with --limit and --offset'
+	run -65 kv-search --values --sort n
+	refute_output --partial -- --columns
 	run -0 kv-search --columns n --limit 50 --offset 50
 	assert_output "$(seq 51 100)"
 }

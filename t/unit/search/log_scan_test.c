@@ -212,6 +212,59 @@ static void damage_fails_only_the_queries_that_could_find_it(void)
 	end();
 }
 
+static void groups_that_skipped_damage_do_not_hide_it_from_a_count(void)
+{
+	struct slice has = slice_str("g");
+	struct search_query groups = {.count_by = has, .limit = 8};
+
+	begin();
+	put_both("a:damaged", slice_str("{\"g\":-1}"));
+	damage(":-1}");
+	CHECK_INT(search_code(groups), KV_EDAMAGED);
+	groups.skip_damaged = true;
+	CHECK_INT(search_code(groups), 0);
+	CHECK_INT(
+		search_code((struct search_query){.where = &has, .nwhere = 1}),
+		KV_EDAMAGED);
+	end();
+}
+
+static void sums_count_towards_the_reply_limit(void)
+{
+	const struct search_query query = {
+		.count_by = slice_str("c"), .sum = slice_str("c2"), .limit = 8};
+	struct request req = {
+		.op = OP_SEARCH_FULL_TEXT, .search = &query, .reply_max = 250};
+
+	begin();
+	put_both("c:1", slice_str("{\"c\":1,\"c2\":1e300}"));
+	put_both("c:2", slice_str("{\"c\":1,\"c2\":1}"));
+	CHECK_INT(execute(&req).code, KV_ETOOBIG);
+	req.reply_max = 1000;
+	CHECK_INT(execute(&req).code, 0);
+	req.reply_max = 1;
+	CHECK_INT(execute(&req).code, KV_ETOOBIG);
+	end();
+}
+
+static void a_value_that_is_not_utf8_has_no_members(void)
+{
+	const struct search_query query = {
+		.prefix = slice_str("c:"), .sum = slice_str("n"), .limit = 1};
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
+				    .search = &query};
+
+	begin();
+	put_both("c:1", slice_str("{\"n\":1}"));
+	put_both("c:2", slice_str("{\"n\":2,\"t\":\"\xff\"}"));
+	for (int i = 0; i < 2; i++) {
+		s = i == 0 ? indexed.store : scanned.store;
+		CHECK(slice_eq(execute(&req).hits->text->value,
+			       slice_str("1")));
+	}
+	end();
+}
+
 static void a_scan_finds_the_documents_of_the_index(void)
 {
 	static const float vector[] = {1};
@@ -372,6 +425,9 @@ static void any_sequence_of_queries_agrees_with_the_index(void)
 TEST_MAIN(T(the_ends_of_a_sort_take_no_further_pass),
 	  T(a_sort_that_skipped_damage_does_not_hide_it_from_the_next),
 	  T(damage_fails_only_the_queries_that_could_find_it),
+	  T(groups_that_skipped_damage_do_not_hide_it_from_a_count),
+	  T(sums_count_towards_the_reply_limit),
+	  T(a_value_that_is_not_utf8_has_no_members),
 	  T(a_scan_finds_the_documents_of_the_index),
 	  T(groups_with_one_hash_stay_apart),
 	  T(a_common_member_is_counted_without_a_pass),

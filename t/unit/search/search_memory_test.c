@@ -4,7 +4,7 @@
  */
 #include "check/simfs/simfs.h"
 #include "memory.h"
-#include "search/search.h"
+#include "search/engine.h"
 #include "search_ask.h"
 #include "test.h"
 
@@ -125,4 +125,75 @@ static void every_step_may_lack_memory(void)
 	CHECK_INT(memory.held, held);
 }
 
-TEST_MAIN(T(every_step_may_lack_memory))
+/* Row i is in group i % 3 and has the number i, so the groups are equally
+ * large, and in the order of their names. Returns whether memory ran out. */
+static bool sum_groups(uint64_t offset, unsigned long nth)
+{
+	static const char *const sums[] = {"14850.5", "14950", "15050"};
+	const struct search_query query = {.count_by = slice_str("g"),
+					   .sum = slice_str("n"),
+					   .offset = offset,
+					   .limit = UINT64_C(1) << 53};
+	struct search_result r;
+	bool failed;
+	int code;
+
+	memory_fail(nth, false);
+	code = ask(&query, &r).code;
+	failed = memory_restore();
+	if (code == KV_ENOMEM && failed)
+		return true;
+	CHECK_INT(code, 0);
+	CHECK_INT(r.nhits, 3 - offset);
+	for (size_t i = 0; i < r.nhits; i++)
+		CHECK(slice_eq(r.hits[i].text->value,
+			       slice_str(sums[i + offset])));
+	return failed;
+}
+
+static void sums_are_right_or_refused(void)
+{
+	static char filler[SECONDARY_LARGE / 8] = "\xff";
+	char key[16], row[64];
+
+	/* A standalone engine scans a large log instead of indexing it. */
+	for (int scans = 0; scans < 2; scans++) {
+		struct store_options o = {.create = true};
+
+		sim = simfs_new(256 << 20);
+		CHECK_INT(search_new(&engine,
+				     &(struct search_options){.standalone =
+								      scans}),
+			  0);
+		o.fs = simfs_fs(sim);
+		o.secondary = engine;
+		CHECK_INT(store_open(&s, "/db", &o), 0);
+		for (int i = 0; i < TEXTS; i++) {
+			snprintf(key, sizeof(key), "k%d", i);
+			snprintf(row, sizeof(row), "{\"g\":%d,\"n\":%d%s}",
+				 i % 3, i, i == 3 ? ".5" : "");
+			CHECK_INT(set(key, row), 0);
+		}
+		for (int i = 0; i < 9 * scans; i++)
+			CHECK_INT(set_ttl("filler",
+					  slice_of(filler, sizeof(filler)), 0),
+				  0);
+		CHECK_INT(store_sync(s), 0);
+		engine_of(engine)->draft.is_counted = true;
+		CHECK(!sum_groups(0, 0));
+		for (uint64_t offset = 0; offset < 2; offset++) {
+			unsigned long n = 0;
+
+			do
+				engine_of(engine)->draft.scan.passes = 0;
+			while (sum_groups(offset, ++n));
+			CHECK_INT(engine_of(engine)->draft.scan.passes != 0,
+				  scans);
+		}
+		CHECK_INT(store_close(s), 0);
+		search_free(engine);
+		simfs_free(sim);
+	}
+}
+
+TEST_MAIN(T(every_step_may_lack_memory), T(sums_are_right_or_refused))
