@@ -91,6 +91,9 @@ is_current() {
 	cp "pruned/$base" "$staged"
 	ln -s "$staged/$base" disk/archive
 	is_current
+	run -74 prlimit --fsize=100000 env --ignore-signal=XFSZ kv-backup -d s disk/archive
+	assert_output --partial "the archive needs '$staged/$base'"
+	is_current
 	kv-backup -d s disk/archive
 	[ ! -e disk/archive/000000000001.base ]
 	[ -z "$(ls spool)" ]

@@ -45,6 +45,20 @@ padding() { yes "$(printf 'x%.0s' {1..100})" | head -n 4000; }
 	assert_equal "$(tail -n 1 got)" $'colour\tblue'
 }
 
+# bats test_tags=full
+@test "without a later snapshot, the first one answers" {
+	kv-set --ttl 1 session old
+	{
+		echo session
+		padding
+		eventually is_missing session >/dev/null
+		mv s moved
+		printf '%s\n' session colour
+	} | kv-get - | cat >got
+	[ "$(head -n 1 got)" = $'session\told' ] || skip 'the key expired before kv-get began'
+	assert_equal "$(tail -n +2 got)" $'session\told\ncolour\tblue'
+}
+
 # set_list TTL FIRST - a list that takes more than one part.
 set_list() {
 	printf '{"key":"list","type":"list","ttl":%s,"value":[%s]}\n' "$1" \

@@ -194,6 +194,14 @@ on_view() {
 	done
 }
 
+@test "without a server, it starts none" {
+	unshare -m true 2>/dev/null || skip 'needs root, to mount'
+	mkdir view
+	run -0 on_view kv-watch --once colour
+	assert_output --partial $'set\tcolour\tblue'
+	[ ! -e s/kv.sock ]
+}
+
 # bats test_tags=full
 @test "it gets all data although that server does not answer" {
 	unshare -m true 2>/dev/null || skip 'needs root, to mount'

@@ -429,6 +429,8 @@ static void a_store_opened_on_demand_collects_what_has_expired(void)
 	options.role = STORE_WRITER;
 	reopen();
 	CHECK_INT(run(expire_soon), 0);
+	commit();
+	CHECK_INT(set_ttl("plain", slice_str("v"), now + 1), 0);
 	CHECK_INT(store_maintain(s), 0);
 	now += 2;
 	reopen();
@@ -438,6 +440,7 @@ static void a_store_opened_on_demand_collects_what_has_expired(void)
 	options.role = STORE_SERVER;
 	reopen();
 	only_kept_remains();
+	CHECK(missing("plain"));
 	end();
 }
 

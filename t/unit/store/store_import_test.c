@@ -367,6 +367,25 @@ static void check_state(struct simfs *sim, bool may_be_new, bool must_be_new)
 	CHECK_INT(store_close(s), 0);
 }
 
+/* Only a writer can complete a switch; an inspector says so. */
+static void inspect(struct simfs *sim, bool switching)
+{
+	struct store_options o = options(sim);
+	struct store *s;
+	int r;
+
+	o.role = STORE_INSPECTOR;
+	r = store_open(&s, "node", &o);
+	if (r == KV_EFORMAT && switching) {
+		CHECK(strstr(err_text(), "pending snapshot import") != NULL);
+		return;
+	}
+	CHECK_INT(r, 0);
+	CHECK(store_appended(s) == 40 ||
+	      (switching && store_appended(s) == KEYS + 3));
+	CHECK_INT(store_close(s), 0);
+}
+
 static void cut_here(void *arg, const struct simfs *sim,
 		     const struct simfs_step *step)
 {
@@ -383,6 +402,7 @@ static void cut_here(void *arg, const struct simfs *sim,
 		struct simfs *next = simfs_restart(&cut, choice);
 
 		CHECK(next != NULL);
+		inspect(next, t->switching);
 		check_state(next, t->switching, false);
 		/* A second opening finds the same as the first. */
 		check_state(next, t->switching, false);
