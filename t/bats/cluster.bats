@@ -361,6 +361,16 @@ status_has() {
 	assert_line --partial 'no quorum'
 }
 
+# bats test_tags=full
+@test "a restart that times out says that there is no quorum" {
+	kv_setup
+	kv-cluster down n2 --pause
+	kv-cluster down n3 --pause
+	kv_await '.quorum == false'
+	run -75 kv-cluster restart -t 5 n1
+	assert_output --partial "'n1' has not caught up after 5 seconds (the cluster has no quorum)"
+}
+
 @test "status exits 69 without a quorum" {
 	kv_setup
 	eventually kv-cluster status

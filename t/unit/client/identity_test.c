@@ -24,4 +24,16 @@ static void writes_are_compared_by_their_numbers(void)
 	CHECK(is_newer("version 10240", "version 9216"));
 }
 
-TEST_MAIN(T(writes_are_compared_by_their_numbers))
+static void a_member_of_the_survivor_was_not_left_out(void)
+{
+	const struct cluster_identity node = {.node = "n2",
+					      .last_write = "term 1 entry 10"};
+	struct cluster_identity other = {.survivor = "term 1 entry 9"};
+
+	CHECK(identity_has_newer_writes(&node, &other));
+	other.members = (struct members){.n = 1, .list = {{.name = "n2"}}};
+	CHECK(!identity_has_newer_writes(&node, &other));
+}
+
+TEST_MAIN(T(writes_are_compared_by_their_numbers),
+	  T(a_member_of_the_survivor_was_not_left_out))
