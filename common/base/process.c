@@ -12,6 +12,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -145,56 +146,61 @@ bool process_group_is_busy(pid_t group)
 }
 
 /* Repeats `look` while it returns -1, for "not known yet". */
-static bool settle(int (*look)(const char *const *), const char *const *names)
+static int settle(int (*look)(const char *), const char *pattern)
 {
 	uint64_t end = clock_monotonic_ms() + SETTLE_MS;
 	int found;
 
-	while ((found = look(names)) < 0 && clock_monotonic_ms() < end)
+	while ((found = look(pattern)) < 0 && clock_monotonic_ms() < end)
 		usleep(1000);
-	return found > 0;
+	return found;
 }
 
-static int find_in_group(const char *const *names)
+static bool is_ancestor_or_self(pid_t pid)
+{
+	struct process p = {.parent = getpid()};
+
+	while (p.parent != pid && read_process(p.parent, &p))
+		continue;
+	return p.parent == pid;
+}
+
+static int find_neighbour(const char *pattern)
 {
 	DIR *proc = open_proc();
 	struct process p;
 	int found = read_process(getppid(), &p) && p.busy ? -1 : 0;
 
 	if (proc == NULL)
-		return 0;
+		return -1;
 	while (found != 1 && next_process(proc, &p)) {
-		if (p.group != getpgrp() || !p.alive)
+		if (p.group != getpgrp() || !p.alive ||
+		    is_ancestor_or_self(p.pid) || is_descendant(p, NULL))
 			continue;
 		if (p.busy && !p.has_executed)
 			found = -1;
-		for (const char *const *name = names; *name != NULL; name++)
-			if (process_is_named(p.pid, *name))
-				found = 1;
+		else if (process_is_named(p.pid, pattern))
+			found = 1;
 	}
 	closedir(proc);
 	return found;
 }
 
-bool process_group_has(const char *const *names)
+int process_find_neighbour(const char *pattern)
 {
-	return settle(find_in_group, names);
+	return settle(find_neighbour, pattern);
 }
 
-static int callers_sleep_in(const char *const *functions)
+static int callers_sleep_in(const char *functions)
 {
 	struct process p = {.parent = getppid()};
 	char path[32], text[64];
 
 	while (read_process(p.parent, &p) && p.group == getpgrp()) {
-		const char *const *function = functions;
-
 		(void)snprintf(path, sizeof(path), "/proc/%d/wchan",
 			       (int)p.pid);
 		read_text(path, text, sizeof(text));
-		while (*function != NULL && strstr(text, *function) == NULL)
-			function++;
-		if (*function == NULL)
+		if (fnmatch(functions, text, FNM_EXTMATCH) != 0)
 			return p.busy || text[0] == '0' ? -1 : 0;
 	}
 	return 1;
@@ -202,9 +208,7 @@ static int callers_sleep_in(const char *const *functions)
 
 bool process_callers_wait(void)
 {
-	return settle(
-		callers_sleep_in,
-		(const char *const[]){"do_wait", "pipe_", "sigsuspend", NULL});
+	return settle(callers_sleep_in, "*@(do_wait|pipe_|sigsuspend)*") > 0;
 }
 
 void process_terminate_descendants(pid_t spared_group)
@@ -283,14 +287,14 @@ int process_find_server(char **path)
 				"directory or in PATH");
 }
 
-bool process_is_named(pid_t pid, const char *name)
+bool process_is_named(pid_t pid, const char *pattern)
 {
 	char path[32], text[32];
 
 	(void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
 	read_text(path, text, sizeof(text));
 	text[strcspn(text, "\n")] = '\0';
-	return strcmp(text, name) == 0;
+	return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
 }
 
 bool process_cgroup_has_only(const char *name)

@@ -19,9 +19,9 @@ bool process_group_is_alive(pid_t group);
 /* Whether a member is running, or waiting for the disk. */
 bool process_group_is_busy(pid_t group);
 
-/* Whether the caller's group has a command with one of these names, which end
- * with NULL. Both functions give a shell 100 ms to start its pipeline. */
-bool process_group_has(const char *const *names);
+/* 1 if the caller's group has a command of that name, other than its ancestors
+ * and descendants. 0 if not; -1 if a shell takes over 100 ms to start them. */
+int process_find_neighbour(const char *pattern);
 /* Whether the ancestors in that group all wait for a child or a pipe. */
 bool process_callers_wait(void);
 
@@ -42,8 +42,8 @@ void process_terminate_descendants(pid_t spared_group);
  * a live process was signalled. */
 bool process_kill_descendants(pid_t oldest);
 
-/* Whether its command has that name. */
-bool process_is_named(pid_t pid, const char *name);
+/* Whether the name of its command matches, with FNM_EXTMATCH. */
+bool process_is_named(pid_t pid, const char *pattern);
 
 /* Whether all processes in the caller's cgroup (v2) have that name. False if
  * that is not known. */

@@ -139,7 +139,7 @@ like_flock() {
 		{ until [ -e paging ]; do :; done; exec $lock sh job 2>&1 >out; } | ./less'
 }
 
-@test "a caller that goes on, a worker that drains on ^C and openssl keep the terminal" {
+@test "a caller that goes on, a worker without input and openssl keep the terminal" {
 	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command"' >job
 	cat >caller <<-'END'
 		import os, select, subprocess, sys
@@ -150,8 +150,7 @@ like_flock() {
 	chmod +x openssl
 	sh prepare
 	for line in 'python3 caller kv-lock name sh job' 'python3 caller sh -c "kv-lock name sh job; exit"' \
-		'kv-queue work --drain INT q: sh job | cat' \
-		'sh prepare; kv-queue work --drain INT q: sh job </dev/null' \
+		'kv-queue work q: sh job </dev/null' \
 		'{ until [ -e asking ]; do :; done; exec kv-lock name sh job; } | ./openssl'; do
 		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c "$line; exit" 3>&-
 		assert_output --partial 'not with the command'
@@ -179,13 +178,9 @@ like_flock() {
 	echo 'echo $$ >pid; read -r _ </dev/tty' >ask
 	echo 'until [ -s pid ] && grep -q "^State:.S" "/proc/$(cat pid)/status"; do :; done
 		exec "$@"' >later
-	sh prepare
-	for prefix in 'kv-lock name' 'kv-queue work q:'; do
-		rm -f pid
-		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
-			"sh later $prefix sh job | sh ask; exit 0" 3>&-
-		assert_output --partial 'not with the command'
-	done
+	run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+		'sh later kv-lock name sh job | sh ask; exit 0' 3>&-
+	assert_output --partial 'not with the command'
 	# A filter of typed input is no prompt.
 	rm pid
 	run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
@@ -211,10 +206,27 @@ like_flock() {
 	done
 }
 
-@test "each job of a worker gets the terminal" {
+@test "a worker leaves the terminal to an unknown neighbour, which may prompt later" {
+	echo '[ "$(ps -o tpgid= -p $$)" -eq $$ ] || echo "not with the command"' >job
+	printf '#!/bin/sh\n: >begun; cat\n' >upload
+	chmod +x upload
+	for rest in ./upload 'cat | ./upload'; do
+		rm -f begun
+		sh prepare
+		run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c \
+			"{ until [ -e begun ]; do :; done; exec kv-queue work q: sh job; } | $rest; exit" 3>&-
+		assert_output --partial 'not with the command'
+	done
+}
+
+@test "each job of a worker gets the terminal beside a known filter" {
 	echo '[ "$(ps -o tpgid= -p $$)" -ne $$ ] || echo "$KV_KEY" >>had' >job
 	printf 'q:%s\t1\n' a b | kv-set --bulk
-	env --default-signal "$tests/terminal" 24 80 never x sh -c 'kv-queue work q: sh job | cat' 3>&-
+	env --default-signal "$tests/terminal" 24 80 never x sh -c 'echo $$ >pid
+		{
+			until pgrep -g 0 -x cat && pgrep -F pid -r S; do :; done >/dev/null
+			exec kv-queue work q: sh job
+		} | cat' 3>&-
 	assert_equal "$(xargs <had)" 'q:a q:b'
 }
 

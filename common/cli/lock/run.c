@@ -411,7 +411,7 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 		       command->background || command->in_our_group
 			       ? -1
 			       : terminal_find(),
-		       terminal_is_key(command->drain_signal), &set);
+		       lock->queue != NULL, &set);
 	if (command->drain_signal != 0)
 		sigdelset(&set, command->drain_signal);
 	pthread_sigmask(SIG_BLOCK, &set, &run.mask);

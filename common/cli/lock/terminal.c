@@ -17,6 +17,11 @@
  * come after that, so it waits until their group is idle, for at most this
  * long. */
 #define SELF_STOP_MS 2000u
+#define PAGERS "@(less|more|most|pager|fzf|fzy|peco|sk|openssl)"
+#define FILTERS                                                                \
+	"(awk|base64|bzip2|cat|column|cut|dd|grep|gzip|head|jq|kv-get|kv-set|" \
+	"kv-reaper|logger|md5sum|od|paste|sed|sha256sum|sort|tail|tar|tee|tr|" \
+	"ts|uniq|wc|xxd|xz|zstd)"
 
 static int own = -1; /* /dev/tty, non-blocking */
 
@@ -52,14 +57,14 @@ static bool has_pipe(void)
 /* A pager cannot wait for the terminal: a script around it would stop too. Nor
  * can openssl, or an open prompt. Linux refuses even an empty read while one is
  * reading. Before the pipe that may be a mere filter, so there echo decides. */
-static bool neighbour_keeps_it(void)
+static bool neighbour_keeps_it(bool is_worker)
 {
-	static const char *const pagers[] = {"less",	"more", "most", "pager",
-					     "fzf",	"fzy",	"peco", "sk",
-					     "openssl", NULL};
 	struct termios modes;
 
-	return process_group_has(pagers) ||
+	if (is_worker)
+		return !is_ignored(SIGTTIN) &&
+		       process_find_neighbour("!" FILTERS) != 0;
+	return process_find_neighbour(PAGERS) > 0 ||
 	       (!is_ignored(SIGTTIN) && tcgetpgrp(own) == getpgrp() &&
 		(isatty(STDIN_FILENO) ? read(own, &modes, 0) < 0
 				      : tcgetattr(own, &modes) == 0 &&
@@ -69,7 +74,7 @@ static bool neighbour_keeps_it(void)
 /* Whether our caller goes on beside us, and cannot ask for the terminal. A
  * script has the command of "&" ignore SIGINT; in "$(...)", that would get an
  * error instead. Other programs give it /dev/null, and do not wait. */
-static bool caller_keeps_it(bool needs_keys)
+static bool caller_keeps_it(bool is_worker)
 {
 	struct stat st;
 
@@ -77,7 +82,7 @@ static bool caller_keeps_it(bool needs_keys)
 	       (is_ignored(SIGINT) ||
 		(!isatty(STDIN_FILENO) && fstat(STDIN_FILENO, &st) == 0 &&
 		 S_ISCHR(st.st_mode) &&
-		 (needs_keys || !process_callers_wait())));
+		 (is_worker || !process_callers_wait())));
 }
 
 static bool is_foreground(const struct terminal *t)
@@ -90,7 +95,7 @@ static bool is_stop(int sig)
 	return sig == SIGTSTP || sig == SIGTTIN || sig == SIGTTOU;
 }
 
-void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
+void terminal_begin(struct terminal *t, int fd, bool is_worker, sigset_t *set)
 {
 	static int is_shared = -1; /* for all jobs of a worker */
 
@@ -98,9 +103,8 @@ void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set)
 	if (fd < 0)
 		return;
 	if (is_shared < 0)
-		is_shared =
-			caller_keeps_it(needs_keys) ||
-			(has_pipe() && (needs_keys || neighbour_keeps_it()));
+		is_shared = caller_keeps_it(is_worker) ||
+			    (has_pipe() && neighbour_keeps_it(is_worker));
 	t->is_shared = is_shared;
 	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
@@ -217,14 +221,19 @@ bool terminal_on_signal(struct terminal *t, pid_t command,
 	return true;
 }
 
+static bool is_key(int sig)
+{
+	return sig == SIGINT || sig == SIGQUIT;
+}
+
 bool terminal_is_ignored(const siginfo_t *info)
 {
-	return terminal_is_key(info->si_signo) && info->si_code == SI_KERNEL &&
+	return is_key(info->si_signo) && info->si_code == SI_KERNEL &&
 	       is_ignored(info->si_signo);
 }
 
 void terminal_die_of(int sig)
 {
-	if (terminal_is_key(sig) && terminal_find() >= 0)
+	if (is_key(sig) && terminal_find() >= 0)
 		(void)reaper_exit_status(W_EXITCODE(0, sig));
 }

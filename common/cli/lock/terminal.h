@@ -7,7 +7,7 @@
  * other, so that the shell sees one job.
  *
  * Our group keeps it at first if it has a known pager, a prompt or a caller
- * that goes on, or if we need ^C and are in a pipeline.
+ * that goes on. A worker has no --foreground, so it trusts only known filters.
  */
 #ifndef CLI_LOCK_TERMINAL_H
 #define CLI_LOCK_TERMINAL_H
@@ -31,7 +31,7 @@ int terminal_find(void);
 
 /* Adds the signals for terminal_on_signal() to `set`; the caller blocks them.
  */
-void terminal_begin(struct terminal *t, int fd, bool needs_keys, sigset_t *set);
+void terminal_begin(struct terminal *t, int fd, bool is_worker, sigset_t *set);
 /* In the command's process, before it is executed. */
 void terminal_enter(const struct terminal *t);
 void terminal_reclaim(struct terminal *t, pid_t command);
@@ -44,11 +44,6 @@ void terminal_on_denial(struct terminal *t, pid_t command, int sig);
 /* We have received a signal. False: it is for the caller to forward. */
 bool terminal_on_signal(struct terminal *t, pid_t command,
 			const siginfo_t *info);
-
-static inline bool terminal_is_key(int sig)
-{
-	return sig == SIGINT || sig == SIGQUIT;
-}
 
 /* Whether it is a ^C or ^\ that we were started to ignore, as after "&". */
 bool terminal_is_ignored(const siginfo_t *info);
