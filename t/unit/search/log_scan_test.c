@@ -322,6 +322,18 @@ static void a_common_member_is_counted_without_a_pass(void)
 	end();
 }
 
+static void a_common_member_hides_no_further_condition(void)
+{
+	struct slice where[] = {slice_str("g"), slice_str("id<20")};
+	const struct search_query groups = {.count_by = where[0], .limit = 8};
+	const struct search_query both = {.where = where, .nwhere = 2};
+
+	begin();
+	CHECK_INT(compare(&groups), 1);
+	CHECK_INT(compare(&both), 1);
+	end();
+}
+
 static void an_index_that_lacks_little_is_completed(void)
 {
 	const struct search_query words = {.text = slice_str("other"),
@@ -431,6 +443,7 @@ TEST_MAIN(T(the_ends_of_a_sort_take_no_further_pass),
 	  T(a_scan_finds_the_documents_of_the_index),
 	  T(groups_with_one_hash_stay_apart),
 	  T(a_common_member_is_counted_without_a_pass),
+	  T(a_common_member_hides_no_further_condition),
 	  T_FULL(an_index_that_lacks_little_is_completed),
 	  T(an_equality_finds_every_spelling_of_its_string),
 	  T_FULL(any_sequence_of_queries_agrees_with_the_index))
