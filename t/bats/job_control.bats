@@ -123,6 +123,10 @@ like_flock() {
 	like_flock 0 'got yes' $'\32yes\n' sh -c 'exec $lock sh ask'
 }
 
+@test "a pipeline in the background is not stopped for the terminal" {
+	like_flock 0 'has run' x bash --norc -ic '$lock printf "has %s" run | cat & wait $!'
+}
+
 @test "a command learns of a new window size while a pager has the terminal" {
 	echo 'trap "echo resized; exit" WINCH; echo; while :; do sleep 0.01; done' >job
 	printf '#!/bin/sh\n: >paging; read -r _; stty rows 30 </dev/tty; cat\n' >less
