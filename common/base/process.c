@@ -177,7 +177,7 @@ static int find_neighbour(const char *pattern)
 		if (p.group != getpgrp() || !p.alive ||
 		    is_ancestor_or_self(p.pid) || is_descendant(p, NULL))
 			continue;
-		if (p.busy && !p.has_executed)
+		if (!p.has_executed && (p.busy || found < 0))
 			found = -1;
 		else if (process_is_named(p.pid, pattern))
 			found = 1;
