@@ -363,10 +363,10 @@ megabytes() {
 	assert_equal "$(kv-get 3 | wc -c)" 700000
 }
 
-@test "a wider row suggests --skip-lines only at the top" {
-	printf 'a,1\nb,2,3\nc,2,3\nd,2,3\n' >rows
-	run -65 kv-set --bulk --format csv --header k,v --key k rows
-	assert_output --regexp 'line 2 .* 3 columns instead of 2'
+@test "a short row after a record does not suggest --skip-lines" {
+	printf 'a,1\nb\nc,2,3\nd,2,3\ne,2,3\nf,2,3\n' >rows
+	run -65 kv-set --bulk --format csv rows
+	assert_output --regexp 'line 2 .* 1 column instead of 2'
 	refute_output --partial skip-lines
 }
 

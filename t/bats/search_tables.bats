@@ -34,6 +34,8 @@ sheets() {
 	assert_output --partial 'page with --limit and --offset'
 	run -65 kv-search --values --sort n
 	refute_output --partial -- --columns
+	run -65 kv-search --values --columns n
+	refute_output --partial -- --columns
 	run -0 kv-search --columns n --limit 50 --offset 50
 	assert_output "$(seq 51 100)"
 }

@@ -253,12 +253,20 @@ static void a_value_that_is_not_utf8_has_no_members(void)
 		.prefix = slice_str("c:"), .sum = slice_str("n"), .limit = 1};
 	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
 				    .search = &query};
+	/* Only its vector makes it a document. */
+	static const float vector[] = {1};
+	struct change binary = {.key = slice_str("c:2"),
+				.value = slice_str("{\"n\":2,\"t\":\"\xff\"}"),
+				.vector = slice_of(vector, sizeof(vector))};
+	const struct request write = {
+		.op = OP_SET, .changes = &binary, .nchanges = 1};
 
 	begin();
 	put_both("c:1", slice_str("{\"n\":1}"));
-	put_both("c:2", slice_str("{\"n\":2,\"t\":\"\xff\"}"));
 	for (int i = 0; i < 2; i++) {
 		s = i == 0 ? indexed.store : scanned.store;
+		CHECK_INT(execute(&write).code, 0);
+		CHECK_INT(store_sync(s), 0);
 		CHECK(slice_eq(execute(&req).hits->text->value,
 			       slice_str("1")));
 	}
