@@ -82,7 +82,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	demand(pwrite(fd, data + 1, size - 1, 0) == (ssize_t)size - 1);
 	err_set(0, "%s", "");
 	r = reader_open(&reader, fd, "f", &options);
-	while (r >= 0 && (r = reader_next(reader, &change)) == 1) {
+	while (r >= 0 && reader_changes(reader) == NULL &&
+	       (r = reader_next(reader, &change)) == 1) {
 		check_record(&options, &change, reader_is_dump(reader));
 		demand(++records < size);
 	}
