@@ -62,9 +62,9 @@ ifeq ($(origin CC),default)
 CC := gcc
 endif
 
-VERSION := 0.8.0
+VERSION := 0.9.0
 # Its suites must still pass; see t/releases.
-LAST_RELEASE := 1de3ffd6
+LAST_RELEASE := 4256d8bc
 # How much of the full tier CI runs for each change.
 CI_SAMPLES := KV_SIM_SEEDS=400 KV_CRASHTEST_STATES=10000
 # Changes only if kv.h breaks programs that are already linked.

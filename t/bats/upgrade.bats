@@ -9,6 +9,7 @@ format4=9cd5e455
 protocol8=c8bf3ac1
 protocol9=c6c0417a
 protocol10=1de3ffd6
+last=4256d8bc
 
 setup() {
 	load helper
@@ -376,6 +377,7 @@ check_compressed() {
 	serve_cluster masterless
 }
 
+# bats test_tags=full
 @test "the stores, the dump and the archive of 0.7.0 are whole" {
 	unpack $protocol10
 	check_store_dump_and_archive
@@ -393,6 +395,27 @@ check_compressed() {
 # bats test_tags=full
 @test "a masterless cluster of 0.7.0 starts with all its data" {
 	unpack $protocol10
+	declare_moved masterless
+	serve_cluster masterless
+}
+
+@test "the stores, the dump and the archive of 0.8.0 are whole" {
+	unpack $last
+	check_store_dump_and_archive
+	check_compressed
+}
+
+# bats test_tags=full
+@test "a Raft cluster of 0.8.0 starts with all its data" {
+	unpack $last
+	declare_moved primary
+	serve_cluster primary
+	has_types primary primary/n1/kv.sock
+}
+
+# bats test_tags=full
+@test "a masterless cluster of 0.8.0 starts with all its data" {
+	unpack $last
 	declare_moved masterless
 	serve_cluster masterless
 }

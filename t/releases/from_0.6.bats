@@ -2,6 +2,8 @@
 # Release 0.6.0 and this one in one cluster, and on one directory.
 # shellcheck disable=SC2034 # shared with the files that are loaded
 
+# bats file_tags=full
+
 older_version=0.6.0
 older_protocol=9
 bulk=yes
