@@ -22,6 +22,7 @@
 #	make check-systemd  the package in a booted Debian, as root
 #	make check-dist  the archive in a root that has only busybox
 #	make check-network  clusters over slow and lossy links, as root
+#	make arm        compile for 64-bit Arm; check-arm runs the unit tests there
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
 #	make bench-compare  everyday jobs against the last release, or BASE=COMMIT
 #	make bench-limits   against a server that does nothing, and the disk
@@ -353,6 +354,14 @@ check-network:
 	@t/deps build check network
 	$(SUB) $(SILENT) all $(BUILD)/t/wire
 	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/run $(call suites,network)
+
+arm:
+	@t/deps build arm
+	+@t/arm build
+
+check-arm:
+	@t/deps build arm check-arm
+	+@t/arm check $(patsubst $(BUILD)/%,build/arm/%,$(filter $(UNIT),$(TESTS)))
 
 $(BUILD)/t/wire: $(BUILD)/t/network/wire.o
 	$(LINK) $< -o $@
@@ -801,7 +810,7 @@ clean:
 
 -include $(OBJ:.o=.d)
 
-.PHONY: dist check-dist install-strip \
+.PHONY: arm check-arm dist check-dist install-strip \
 	image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
 	sanitize-build tsan-build fuzz-build rados-build bench bench-compare bench-compaction bench-search bench-directory bench-shell bench-cluster bench-network mutants coverage install uninstall \
 	libraries precheck check-systemd check-network lint-source lint-build \

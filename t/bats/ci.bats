@@ -36,7 +36,8 @@ ci() {
 	grep 'bare root .* make check ' calls
 	grep ' KV_SIM_SEEDS=400 .* check TIER=rest$' calls
 	grep ' lint-source SINCE=0123abcd$' calls
-	run -1 grep -E 'mutants|fuzz|trixie' calls
+	grep '^make .* arm$' calls
+	run -1 grep -E 'mutants|fuzz|trixie|check-arm' calls
 }
 
 @test "a release runs the stages that are named, or all" {
@@ -47,6 +48,7 @@ ci() {
 	run -0 ci release
 	grep ' lint-source SINCE=$' calls
 	grep ' mutants$' calls
+	grep ' check-arm$' calls
 	run -1 grep -E 'KV_SIM_SEEDS|KV_CRASHTEST_STATES' calls
 	grep 'bare new .* trixie$' calls
 }

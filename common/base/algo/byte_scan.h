@@ -7,6 +7,7 @@
 #include "base/slice.h"
 
 #include <endian.h>
+#include <stdint.h>
 
 /* Signed, so a byte that is not ASCII is below 0. */
 typedef signed char bytes16 __attribute__((vector_size(16)));
