@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "cli/program.h"
 #include "cli/reaper.h"
+#include "cli/terminal.h"
 
 #include <sys/wait.h>
 #include <termios.h>
@@ -92,27 +93,6 @@ static void await_event(struct supervisor *v)
 		on_signal(v, &info);
 }
 
-/* A shell that is killed leaves its own process group, now empty, in the
- * terminal's foreground. */
-static void reclaim_terminal(void)
-{
-	int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC);
-	sigset_t ttou, mask;
-	pid_t group;
-
-	if (fd < 0)
-		return;
-	group = tcgetpgrp(fd);
-	if (group > 1 && kill(-group, 0) != 0 && errno == ESRCH) {
-		sigemptyset(&ttou);
-		sigaddset(&ttou, SIGTTOU);
-		sigprocmask(SIG_BLOCK, &ttou, &mask);
-		tcsetpgrp(fd, getpgrp());
-		sigprocmask(SIG_SETMASK, &mask, NULL);
-	}
-	close(fd);
-}
-
 /* In a pipeline, the terminal's modes may be those of a pager. */
 static bool owns_terminal(void)
 {
@@ -141,7 +121,7 @@ static bool run_once(struct supervisor *v)
 		if (event == REAPER_IDLE)
 			await_event(v);
 	}
-	reclaim_terminal();
+	terminal_reclaim();
 	if (v->terminated && has_modes && owns_terminal())
 		tcsetattr(STDIN_FILENO, TCSANOW, &modes);
 	return event == REAPER_DONE;

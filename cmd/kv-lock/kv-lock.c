@@ -39,7 +39,8 @@ static void add_options(struct options *o, struct job *job)
 		 "end the hold on NAME; a running command keeps its lock",
 		 .given = &job->release},
 		{"foreground", 0, NULL,
-		 "leave COMMAND in the caller's process group, as flock does",
+		 "leave COMMAND in the caller's process group, even without a "
+		 "terminal",
 		 .given = &h->foreground},
 		{"quiet", 'q', NULL, "do not report that the lock is held",
 		 .given = &h->quiet},
@@ -149,7 +150,7 @@ int main(int argc, char **argv)
 	int r;
 
 	program_begin();
-	holder_init(h);
+	holder_init(h, argv);
 	add_options(&o, &job);
 	options_parse(&o, argc, argv);
 	r = check_options(&job, o.noperands, o.operands);

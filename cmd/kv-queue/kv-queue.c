@@ -280,7 +280,7 @@ int main(int argc, char **argv)
 	int r;
 
 	program_begin();
-	holder_init(&job.holder);
+	holder_init(&job.holder, argv);
 	o.command = command != NULL ? command->name : NULL;
 	o.has_command = command != NULL;
 	add_options(&o, &job);

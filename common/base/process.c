@@ -7,7 +7,6 @@
 #include "base/process.h"
 
 #include "base/buf.h"
-#include "base/clock.h"
 #include "base/err.h"
 
 #include <dirent.h>
@@ -23,19 +22,18 @@
 #include <unistd.h>
 
 /* Field numbers of /proc/PID/stat in proc(5). */
-enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_FLAGS = 9, FIELD_START = 22 };
-#define FLAG_NO_EXEC 0x40 /* it has forked, and executed nothing */
+enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_START = 22 };
 
 /* Bounds the walk up the tree. Deeper processes are found by a later scan, once
  * their ancestors have exited. */
 #define DEPTH_MAX 1024
-/* For a shell to start the rest of a pipeline, and to begin waiting. */
-#define SETTLE_MS 100u
+/* The value that sigqueue(3) sends: "kv". */
+#define TREE_SIGNAL 0x6b76
 
 struct process {
 	pid_t pid, parent, group;
 	long long start; /* in clock ticks since boot */
-	bool alive, stopped, busy, has_executed;
+	bool alive, stopped;
 };
 
 /* The start of a file, with a NUL; empty if it cannot be read. */
@@ -61,26 +59,27 @@ static bool read_process(pid_t pid, struct process *p)
 		return false;
 	p->alive = at[2] != 'Z' && at[2] != 'X';
 	p->stopped = process_is_stopped(at[2]);
-	p->busy = at[2] == 'R' || at[2] == 'D';
 	at += 3;
 	for (int i = FIELD_PARENT; i <= FIELD_START; i++)
 		fields[i] = strtoll(at, &at, 10);
 	p->pid = pid;
 	p->parent = (pid_t)fields[FIELD_PARENT];
 	p->group = (pid_t)fields[FIELD_GROUP];
-	p->has_executed = !(fields[FIELD_FLAGS] & FLAG_NO_EXEC);
 	p->start = fields[FIELD_START];
 	return true;
 }
 
-static DIR *open_proc(void)
+bool process_can_scan(void)
 {
 	char self[16] = "";
 
-	if (readlink("/proc/self", self, sizeof(self) - 1) < 0 ||
-	    strtol(self, NULL, 10) != getpid())
-		return NULL;
-	return opendir("/proc");
+	return readlink("/proc/self", self, sizeof(self) - 1) >= 0 &&
+	       strtol(self, NULL, 10) == getpid();
+}
+
+static DIR *open_proc(void)
+{
+	return process_can_scan() ? opendir("/proc") : NULL;
 }
 
 static bool next_process(DIR *proc, struct process *p)
@@ -114,14 +113,7 @@ static bool is_descendant(struct process p, const struct process *oldest)
 	return false;
 }
 
-bool process_is_descendant(pid_t pid)
-{
-	struct process p;
-
-	return read_process(pid, &p) && is_descendant(p, NULL);
-}
-
-static bool group_has_member(pid_t group, bool busy)
+bool process_group_is_alive(pid_t group)
 {
 	DIR *proc = open_proc();
 	struct process p;
@@ -130,108 +122,49 @@ static bool group_has_member(pid_t group, bool busy)
 	if (proc == NULL)
 		return false;
 	while (!found && next_process(proc, &p))
-		found = p.group == group && (busy ? p.busy : p.alive);
+		found = p.group == group && p.alive;
 	closedir(proc);
 	return found;
 }
 
-bool process_group_is_alive(pid_t group)
+static int compare_ages(const void *a, const void *b)
 {
-	return group_has_member(group, false);
+	return is_older(b, a) - is_older(a, b);
 }
 
-bool process_group_is_busy(pid_t group)
-{
-	return group_has_member(group, true);
-}
-
-/* Repeats `look` while it returns -1, for "not known yet". */
-static int settle(int (*look)(const char *), const char *pattern)
-{
-	uint64_t end = clock_monotonic_ms() + SETTLE_MS;
-	int found;
-
-	while ((found = look(pattern)) < 0 && clock_monotonic_ms() < end)
-		usleep(1000);
-	return found;
-}
-
-static bool is_ancestor_or_self(pid_t pid)
-{
-	struct process p = {.parent = getpid()};
-
-	while (p.parent != pid && read_process(p.parent, &p))
-		continue;
-	return p.parent == pid;
-}
-
-static int find_neighbour(const char *pattern)
-{
-	DIR *proc = open_proc();
-	struct process p;
-	int found = read_process(getppid(), &p) && p.busy ? -1 : 0;
-
-	if (proc == NULL)
-		return -1;
-	while (found != 1 && next_process(proc, &p)) {
-		if (p.group != getpgrp() || !p.alive ||
-		    is_ancestor_or_self(p.pid) || is_descendant(p, NULL))
-			continue;
-		if (!p.has_executed && (p.busy || found < 0))
-			found = -1;
-		else if (process_is_named(p.pid, pattern))
-			found = 1;
-	}
-	closedir(proc);
-	return found;
-}
-
-int process_find_neighbour(const char *pattern)
-{
-	return settle(find_neighbour, pattern);
-}
-
-static int callers_sleep_in(const char *functions)
-{
-	struct process p = {.parent = getppid()};
-	char path[32], text[64];
-
-	while (read_process(p.parent, &p) && p.group == getpgrp()) {
-		(void)snprintf(path, sizeof(path), "/proc/%d/wchan",
-			       (int)p.pid);
-		read_text(path, text, sizeof(text));
-		if (fnmatch(functions, text, FNM_EXTMATCH) != 0)
-			return p.busy || text[0] == '0' ? -1 : 0;
-	}
-	return 1;
-}
-
-bool process_callers_wait(void)
-{
-	return settle(callers_sleep_in, "*@(do_wait|pipe_|sigsuspend)*") > 0;
-}
-
-void process_terminate_descendants(pid_t spared_group)
+bool process_signal_descendants(int sig,
+				bool (*selects)(const void *arg, pid_t pid,
+						pid_t group),
+				const void *arg)
 {
 	DIR *proc = open_proc();
 	struct buf list = {0};
 	struct process p;
 
 	if (proc == NULL)
-		return;
+		return false;
 	/* List first, to spare what a signal handler starts for its cleanup. */
 	while (next_process(proc, &p))
-		if ((spared_group == 0 || p.group != spared_group) &&
+		if ((sig != SIGCONT || p.stopped) &&
+		    (selects == NULL || selects(arg, p.pid, p.group)) &&
 		    is_descendant(p, NULL))
 			buf_append(&list, &p, sizeof(p));
 	closedir(proc);
+	/* A shell would start its next command if its child died first. */
+	if (list.len != 0)
+		qsort(list.data, list.len / sizeof(p), sizeof(p), compare_ages);
 	for (size_t at = 0; at < list.len; at += sizeof(p)) {
 		memcpy(&p, list.data + at, sizeof(p));
-		sigqueue(p.pid, SIGTERM, (union sigval){0});
-		if (p.stopped)
-			kill(p.pid, SIGCONT);
+		sigqueue(p.pid, sig, (union sigval){.sival_int = TREE_SIGNAL});
 	}
 	buf_release(&list);
+	return true;
+}
+
+bool process_is_tree_signal(const siginfo_t *info)
+{
+	return info->si_code == SI_QUEUE &&
+	       info->si_value.sival_int == TREE_SIGNAL;
 }
 
 bool process_kill_descendants(pid_t oldest)

@@ -8,22 +8,15 @@
 #ifndef BASE_PROCESS_H
 #define BASE_PROCESS_H
 
+#include <signal.h>
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Of the caller. */
-bool process_is_descendant(pid_t pid);
+/* Whether /proc shows the caller's PID namespace. */
+bool process_can_scan(void);
 
 /* Unlike kill(2) with signal 0, this does not count zombies. */
 bool process_group_is_alive(pid_t group);
-/* Whether a member is running, or waiting for the disk. */
-bool process_group_is_busy(pid_t group);
-
-/* 1 if the caller's group has a command of that name, other than its ancestors
- * and descendants. 0 if not; -1 if a shell takes over 100 ms to start them. */
-int process_find_neighbour(const char *pattern);
-/* Whether the ancestors in that group all wait for a child or a pipe. */
-bool process_callers_wait(void);
 
 /* Of a state in /proc/PID/stat. Only such a process is to be sent SIGCONT,
  * which also discards the SIGSTOP of a tracer that is attaching. LeakSanitizer
@@ -33,9 +26,15 @@ static inline bool process_is_stopped(char state)
 	return state == 'T' || state == 't';
 }
 
-/* Sends SIGTERM (with sigqueue(3)) to the caller's descendants, except members
- * of spared_group (0: none), and resumes those that are stopped. */
-void process_terminate_descendants(pid_t spared_group);
+/* Sends `sig` to those of the caller's descendants that `selects` returns true
+ * for, parents first; SIGCONT only to those that are stopped. NULL selects all.
+ * False: there is no /proc to scan. */
+bool process_signal_descendants(int sig,
+				bool (*selects)(const void *arg, pid_t pid,
+						pid_t group),
+				const void *arg);
+/* Whether an ancestor sent the signal with that function. */
+bool process_is_tree_signal(const siginfo_t *info);
 
 /* Sends SIGKILL to the caller's descendants. Unless `oldest` is 0, children
  * older than that process are spared, with their descendants. Returns whether

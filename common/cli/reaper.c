@@ -9,6 +9,11 @@
  * The two communicate through shared memory. SIGCHLD wakes the caller. SIGCONT
  * wakes the reaper, for requests, timers and the caller's death alike, because
  * it also resumes a stopped process.
+ *
+ * REAPER_SHARED_GROUP puts a keeper between them, which stays in the caller's
+ * process group. A signal does not say whether it was sent to a process or to
+ * its group, but in the second case the keeper has it too. And since a shared
+ * group cannot be killed, the keeper is the subreaper of last resort.
  */
 #include "cli/reaper.h"
 
@@ -18,12 +23,14 @@
 #include "client/lock.h"
 
 #include <assert.h>
+#include <bsd/string.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -39,14 +46,15 @@ enum goal { RUN, RELEASE, TERMINATE, KILL };
 struct reaper_shared {
 	/* From the caller: */
 	_Atomic enum goal goal;
-	_Atomic unsigned signals;  /* to forward, one bit each */
-	_Atomic bool interrupted;  /* also from the witness */
-	_Atomic int typed, denied; /* only from the witness */
+	_Atomic unsigned received; /* signals for the keeper, one bit each */
+	_Atomic bool interrupted;
+	/* From the keeper, or else the caller: signals to forward, and those
+	 * that the caller's group has received as a whole. */
+	_Atomic unsigned signals, group_signals;
 	/* From the reaper: */
-	_Atomic pid_t command;
 	_Atomic int status; /* the latest, until the caller takes it */
 	_Atomic int error;  /* errno, if the command was not started */
-	_Atomic bool expired, overslept;
+	_Atomic bool expired, overdue, suspended;
 };
 
 /* The state of the reaper process. */
@@ -54,7 +62,8 @@ struct tree {
 	const struct reaper_command *how;
 	struct reaper_shared *shared;
 	pid_t caller, group, command; /* the group is the caller's */
-	pid_t witness;		      /* 0: none */
+	pid_t parent;		      /* the caller or the keeper */
+	unsigned own_signals;	      /* received, and not yet forwarded */
 	timer_t timer;
 	uint64_t grace_end_ms; /* UINT64_MAX: the grace period has not begun */
 	bool stopped, exited;  /* the command; it was reaped */
@@ -76,7 +85,28 @@ static bool is_final(int status)
 	return WIFEXITED(status) || WIFSIGNALED(status);
 }
 
-/* ---- the reaper's children ---- */
+/* 0 for the signals that are never forwarded. */
+static unsigned bit_of(int sig)
+{
+	return sig < 32 && sig != SIGCHLD ? 1u << sig : 0;
+}
+
+static bool has_own_group(const struct tree *t)
+{
+	return t->how->group == REAPER_OWN_GROUP;
+}
+
+/* All signals are blocked. -1: none is pending. */
+static int next_signal(siginfo_t *info, bool wait)
+{
+	const struct timespec zero = {0};
+	sigset_t all;
+
+	sigfillset(&all);
+	return sigtimedwait(&all, info, wait ? NULL : &zero);
+}
+
+/* ---- starting the command ---- */
 
 /* Like fork(), but the child dies with the reaper, and does not return before
  * the reaper has closed the gate. */
@@ -94,55 +124,17 @@ static pid_t fork_gated(const int gate[2])
 	return 0;
 }
 
-/* A terminal signals only its foreground group, and a command may catch ^C and
- * then exit. The witness is a member of that group which reports the signal.
- * SIGRTMIN ends it: Linux delivers pending standard signals first. */
-static _Noreturn void witness(struct reaper_shared *shared, pid_t caller)
-{
-	siginfo_t info;
-	sigset_t all;
-	int sig;
-
-	sigfillset(&all);
-	while ((sig = sigwaitinfo(&all, &info)) != SIGRTMIN)
-		if (interrupts(sig) && info.si_code == SI_KERNEL) {
-			shared->interrupted = true;
-			shared->typed = sig != SIGHUP ? sig : 0;
-		} else if (sig == SIGTTIN || sig == SIGTTOU) {
-			shared->denied = sig;
-			kill(caller, SIGCHLD);
-		}
-	_exit(0);
-}
-
-static void end_witness(struct tree *t)
-{
-	if (t->witness == 0)
-		return;
-	kill(t->witness, SIGRTMIN);
-	kill(t->witness, SIGCONT);
-	waitpid(t->witness, NULL, 0);
-	t->witness = 0;
-}
-
 /*
  * The reaper leaves the caller's group, to survive a SIGKILL sent to it. Job
  * control depends on whether the command's group is orphaned, which must not
  * change: a new group needs its parent in the same session, and the caller's
  * group must not gain such a parent.
  */
-static bool arrange_groups(struct tree *t, const int gate[2])
+static bool arrange_groups(const struct tree *t)
 {
-	if (!t->how->own_group)
+	if (!has_own_group(t))
 		return setsid() >= 0;
-	if (setpgid(0, 0) != 0 || setpgid(t->command, t->command) != 0)
-		return false;
-	if (!t->how->on_terminal)
-		return true;
-	t->witness = fork_gated(gate);
-	if (t->witness == 0)
-		witness(t->shared, t->caller);
-	return t->witness > 0 && setpgid(t->witness, t->command) == 0;
+	return setpgid(0, 0) == 0 && setpgid(t->command, t->command) == 0;
 }
 
 /* 0 or an errno. */
@@ -155,11 +147,10 @@ static int start_command(struct tree *t)
 	t->command = fork_gated(gate);
 	if (t->command == 0)
 		_exit(t->how->exec(t->how->arg));
-	if (t->command < 0 || !arrange_groups(t, gate))
+	if (t->command < 0 || !arrange_groups(t))
 		error = errno;
 	if (error != 0 && t->command > 0)
 		kill(t->command, SIGKILL);
-	t->shared->command = t->command;
 	close(gate[0]);
 	close(gate[1]);
 	return error;
@@ -169,35 +160,72 @@ static int start_command(struct tree *t)
 
 static void signal_caller(const struct tree *t, int sig)
 {
-	if (getppid() == t->caller)
+	if (getppid() == t->parent)
 		kill(t->caller, sig);
 }
 
-static void signal_command(struct tree *t, int sig)
+/* Whether it would be in the command's group, if that had one from the start.
+ * Programs such as timeout(1) make one for themselves. */
+static bool is_member(const void *arg, pid_t pid, pid_t group)
 {
-	if (t->exited)
-		return; /* its process ID may have been reused */
-	kill(t->how->own_group ? -t->command : t->command, sig);
-	if (sig == SIGTERM && t->how->own_group)
+	const struct tree *t = arg;
+
+	return group == t->command ||
+	       (!has_own_group(t) && (group == t->group || pid == t->command));
+}
+
+static bool is_no_member(const void *arg, pid_t pid, pid_t group)
+{
+	return !is_member(arg, pid, group);
+}
+
+/* With `group_has_it`, only processes that left the caller's group need it. */
+static void signal_command(struct tree *t, int sig, bool group_has_it)
+{
+	if (sig == SIGTERM && t->how->group != REAPER_CHILD &&
+	    (group_has_it || !t->exited))
 		t->group_terminated = true;
+	/* Its process ID may be reused once its group is empty. Without /proc,
+	 * that group is the only way to its descendants. */
+	if (t->exited && (!has_own_group(t) || process_can_scan()))
+		return;
+	if (has_own_group(t) || group_has_it)
+		kill(-t->command, sig);
+	else if (t->how->group == REAPER_CHILD || sig == SIGKILL ||
+		 !process_signal_descendants(sig, is_member, t))
+		kill(t->command, sig);
+}
+
+/* A signal that has reached both the keeper and the reaper was sent by name, or
+ * before the command existed. */
+static void forward_signals(struct tree *t)
+{
+	unsigned alone = atomic_exchange(&t->shared->signals, 0);
+	unsigned group = atomic_exchange(&t->shared->group_signals, 0);
+
+	for (int sig = 1; sig < 32; sig++)
+		if ((alone | group) & bit_of(sig))
+			signal_command(
+				t, sig,
+				!((alone | t->own_signals) & bit_of(sig)));
+	t->own_signals &= ~(alone | group);
 }
 
 /* Consumes the pending signals. "kill $PPID" in a command is meant for the
- * caller; an outer reaper's sigqueue() has reached the caller already. */
-static void take_signals(const struct tree *t, bool wait)
+ * caller; an outer reaper's signal has reached the caller already. */
+static void take_signals(struct tree *t, bool wait)
 {
-	const struct timespec zero = {0};
 	siginfo_t info;
-	sigset_t all;
+	int sig;
 
-	sigfillset(&all);
 	for (int i = 0; i < NSIG; i++) {
-		int sig = sigtimedwait(&all, &info,
-				       wait && i == 0 ? NULL : &zero);
-
+		sig = next_signal(&info, wait && i == 0);
 		if (sig < 0)
 			break;
-		if (sig != SIGCONT && info.si_code == SI_USER)
+		if (sig == SIGCONT || process_is_tree_signal(&info))
+			continue;
+		t->own_signals |= bit_of(sig);
+		if (info.si_code == SI_USER)
 			signal_caller(t, sig);
 	}
 }
@@ -210,14 +238,10 @@ static bool reap(struct tree *t)
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, options)) > 0) {
-		if (pid == t->witness && is_final(status))
-			t->witness = 0;
 		if (pid != t->command || t->exited)
 			continue;
 		t->stopped = WIFSTOPPED(status);
 		t->exited = is_final(status);
-		if (t->exited)
-			end_witness(t);
 		t->shared->status = status;
 	}
 	if (pid == 0 && t->shared->status != NO_STATUS)
@@ -233,12 +257,24 @@ static void terminate_all(struct tree *t)
 	if (t->all_terminated)
 		return;
 	t->all_terminated = true;
-	if (t->how->own_group && !t->group_terminated)
-		signal_command(t, SIGTERM);
-	if (t->how->own_group)
-		signal_command(t, SIGCONT);
-	process_terminate_descendants(t->group_terminated ? t->command : 0);
-	if (t->shared->overslept)
+	if (has_own_group(t) && !t->group_terminated)
+		signal_command(t, SIGTERM, false);
+	if (!process_signal_descendants(
+		    SIGTERM, t->group_terminated ? is_no_member : NULL, t) &&
+	    !t->group_terminated)
+		signal_command(t, SIGTERM, false);
+	if (!process_signal_descendants(SIGCONT, NULL, NULL))
+		signal_command(t, SIGCONT, false);
+}
+
+/* ^Z has stopped the caller in a shared group, even if the command ignores it.
+ */
+static void on_overdue(struct tree *t)
+{
+	t->shared->suspended = t->stopped;
+	t->shared->overdue = true;
+	terminate_all(t);
+	if (t->stopped || !has_own_group(t))
 		signal_caller(t, SIGCONT);
 }
 
@@ -247,46 +283,32 @@ static uint64_t deadline_of(const struct tree *t)
 	return t->how->deadline_ms != NULL ? *t->how->deadline_ms : UINT64_MAX;
 }
 
-/* For a caller that was killed. */
-static void return_terminal(const struct tree *t)
-{
-	int fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-
-	if (tcgetpgrp(fd) == t->command && tcsetpgrp(fd, t->group) == 0)
-		kill(-t->group, SIGCONT);
-	if (fd >= 0)
-		close(fd);
-}
-
 /* Sends the signals that are due. Returns when to call it again. */
 static uint64_t enforce(struct tree *t)
 {
 	uint64_t now = lock_clock_ms(), deadline = deadline_of(t);
-	unsigned signals = atomic_exchange(&t->shared->signals, 0);
+	/* The keeper first has to say whether the group has had a SIGTERM. */
+	bool terminates =
+		t->shared->goal == TERMINATE && t->shared->received == 0;
 
 	if (now >= deadline)
 		t->shared->expired = true;
-	if (getppid() != t->caller && t->how->on_terminal)
-		return_terminal(t);
 	if (t->shared->expired || t->shared->goal == KILL ||
-	    now >= t->grace_end_ms || getppid() != t->caller) {
-		signal_command(t, SIGKILL);
+	    now >= t->grace_end_ms || getppid() != t->parent) {
+		signal_command(t, SIGKILL, false);
 		process_kill_descendants(0);
 		return lock_clock_ms() + RESCAN_MS;
 	}
-	for (int sig = 0; signals != 0; sig++, signals >>= 1)
-		if (signals & 1)
-			signal_command(t, sig);
-	if (t->stopped && t->how->stopped_until_ms != NULL &&
-	    !t->all_terminated) {
-		if (now < *t->how->stopped_until_ms)
-			deadline = *t->how->stopped_until_ms;
+	forward_signals(t);
+	if (t->how->term_ms != NULL && !t->all_terminated) {
+		if (now < *t->how->term_ms)
+			deadline = *t->how->term_ms;
 		else
-			t->shared->overslept = true;
+			on_overdue(t);
 	}
-	if (t->shared->goal == TERMINATE || t->shared->overslept)
+	if (terminates || t->shared->overdue)
 		terminate_all(t);
-	return deadline < t->grace_end_ms ? deadline : t->grace_end_ms;
+	return MIN(deadline, t->grace_end_ms);
 }
 
 static void wake_at(const struct tree *t, uint64_t when_ms)
@@ -307,20 +329,18 @@ static int supervise(struct tree *t)
 		.sigev_notify = SIGEV_SIGNAL,
 		.sigev_signo = SIGCONT,
 	};
-	sigset_t all;
 	int error;
 
-	sigfillset(&all);
-	sigprocmask(SIG_SETMASK, &all, NULL);
 	prctl(PR_SET_NAME, "kv-reaper"); /* survives "killall -9 kv-lock" */
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
 	    prctl(PR_SET_PDEATHSIG, SIGCONT) != 0 ||
 	    timer_create(CLOCK_BOOTTIME, &wake, &t->timer) != 0)
 		return errno;
 	wake_at(t, deadline_of(t));
-	error = getppid() == t->caller ? start_command(t) : ESRCH;
+	error = getppid() == t->parent ? start_command(t) : ESRCH;
 	if (error != 0)
 		return error;
+	take_signals(t, false);
 	while (reap(t) && (t->shared->goal != RELEASE || t->shared->expired)) {
 		wake_at(t, enforce(t));
 		take_signals(t, true);
@@ -328,6 +348,95 @@ static int supervise(struct tree *t)
 	if (t->how->clean_up != NULL)
 		t->how->clean_up(t->how->arg);
 	take_signals(t, false);
+	return 0;
+}
+
+/* ---- the keeper ---- */
+
+/* It must outlive a "pkill -9 -f" for any of the caller's arguments. */
+static void rename_keeper(char **argv)
+{
+	size_t size = strlen(argv[0]) + 1;
+
+	for (char **word = argv; *word != NULL; word++)
+		memset(*word, 0, strlen(*word));
+	strlcpy(argv[0], "keeper", size);
+	prctl(PR_SET_NAME, "kv-keeper");
+}
+
+/* Consumes the pending signals, and returns those that the group may have got.
+ */
+static unsigned witness_signals(bool wait)
+{
+	unsigned seen = 0;
+	siginfo_t info;
+	int sig;
+
+	for (int i = 0; i < NSIG; i++) {
+		sig = next_signal(&info, wait && i == 0);
+		if (sig < 0)
+			break;
+		if (sig != SIGCONT && !process_is_tree_signal(&info))
+			seen |= bit_of(sig);
+	}
+	return seen;
+}
+
+/* Linux signals a group's newest member first, so the keeper has a signal by
+ * the time that the caller reports it. It ends as the reaper does. */
+static void keep(const struct tree *t, pid_t reaper)
+{
+	struct reaper_shared *shared = t->shared;
+	unsigned seen = 0;
+	int status = 0;
+
+	(void)witness_signals(false); /* the command does not exist yet */
+	rename_keeper(t->how->caller_argv);
+	for (;;) {
+		unsigned received = shared->received;
+
+		seen |= witness_signals(false);
+		shared->group_signals |= received & seen;
+		shared->signals |= received & ~seen;
+		shared->received &= ~received;
+		seen &= ~received;
+		if (getppid() != t->caller && shared->goal != RELEASE)
+			shared->goal = KILL;
+		if (waitpid(reaper, &status, WNOHANG) != 0)
+			break;
+		kill(reaper, SIGCONT);
+		/* The SIGCONT for a later signal may just have been consumed.
+		 */
+		seen |= witness_signals(shared->received == 0);
+	}
+	if (!WIFSIGNALED(status))
+		return;
+	while (process_kill_descendants(0))
+		poll(NULL, 0, RESCAN_MS);
+	(void)raise(SIGKILL);
+}
+
+/* In the caller's child. 0, or the errno that kept the command from starting.
+ */
+static int run_tree(struct tree *t)
+{
+	sigset_t all;
+	pid_t reaper;
+
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, NULL);
+	if (t->how->group != REAPER_SHARED_GROUP)
+		return supervise(t);
+	if (prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
+	    prctl(PR_SET_PDEATHSIG, SIGCONT) != 0)
+		return errno;
+	if (getppid() != t->caller)
+		return ESRCH;
+	t->parent = getpid();
+	reaper = fork();
+	if (reaper <= 0)
+		return reaper == 0 ? supervise(t) : errno;
+	keep(t, reaper);
 	return 0;
 }
 
@@ -348,6 +457,7 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 			mmap(NULL, sizeof(*rp->shared), PROT_READ | PROT_WRITE,
 			     MAP_SHARED | MAP_ANONYMOUS, -1, 0),
 		.caller = getpid(),
+		.parent = getpid(),
 		.group = getpgrp(),
 		.grace_end_ms = UINT64_MAX,
 	};
@@ -359,13 +469,16 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 		.name = command->name,
 		.shared = tree.shared,
 		.spares_daemons = command->clean_up == NULL,
+		.has_keeper = command->group == REAPER_SHARED_GROUP,
 	};
 	rp->shared->status = NO_STATUS;
 	(void)signal(SIGCHLD, SIG_DFL);	  /* SIG_IGN discards exit statuses */
 	prctl(PR_SET_CHILD_SUBREAPER, 1); /* in case the reaper is killed */
 	rp->pid = fork();
 	if (rp->pid == 0) {
-		rp->shared->error = supervise(&tree);
+		r = run_tree(&tree);
+		if (r != 0)
+			rp->shared->error = r;
 		_exit(0);
 	}
 	if (rp->pid > 0)
@@ -391,20 +504,29 @@ void reaper_note_signal(struct reaper *rp, int sig)
 void reaper_forward_signal(struct reaper *rp, int sig)
 {
 	reaper_note_signal(rp, sig);
-	rp->shared->signals |= 1u << sig;
+	if (rp->has_keeper)
+		rp->shared->received |= bit_of(sig);
+	else
+		rp->shared->signals |= bit_of(sig);
+	request(rp, RUN);
+}
+
+void reaper_pass_signal(struct reaper *rp, const siginfo_t *info)
+{
+	if (!rp->has_keeper || !process_is_tree_signal(info)) {
+		reaper_forward_signal(rp, info->si_signo);
+		return;
+	}
+	reaper_note_signal(rp, info->si_signo);
+	rp->shared->group_signals |= bit_of(info->si_signo);
 	request(rp, RUN);
 }
 
 /* Only the hangup of a terminal goes to the session leader alone. */
-bool reaper_group_has_signal(const siginfo_t *info)
+static bool group_has_signal(const siginfo_t *info)
 {
 	return info->si_code == SI_KERNEL && info->si_signo != SIGALRM &&
 	       (info->si_signo != SIGHUP || getsid(0) != getpid());
-}
-
-int reaper_take_denial(struct reaper *rp)
-{
-	return rp->command > 0 ? atomic_exchange(&rp->shared->denied, 0) : 0;
 }
 
 void reaper_terminate(struct reaper *rp)
@@ -426,8 +548,11 @@ static bool exited_normally(struct reaper *rp)
 	for (int sig = 1; sig < NSIG; sig++)
 		if (sigismember(&pending, sig) == 1)
 			reaper_note_signal(rp, sig);
+	if (rp->has_keeper && is_final(rp->status) &&
+	    sigismember(&pending, SIGTERM) == 1)
+		rp->shared->received |= bit_of(SIGTERM);
 	return WIFEXITED(rp->status) && !rp->shared->interrupted &&
-	       !rp->overslept && rp->shared->goal == RUN;
+	       !rp->overdue && rp->shared->goal == RUN;
 }
 
 static enum reaper_event finish(struct reaper *rp)
@@ -441,7 +566,6 @@ static enum reaper_event finish(struct reaper *rp)
 		rp->status = W_EXITCODE(0, SIGKILL);
 	waitpid(rp->pid, NULL, 0);
 	rp->expired = rp->shared->expired;
-	rp->typed = rp->shared->typed;
 	error = rp->shared->error;
 	release(rp);
 	if (error == 0)
@@ -459,8 +583,8 @@ enum reaper_event reaper_poll(struct reaper *rp)
 	/* In this order, so that the reaper's last report is not missed. */
 	waitid(P_PID, (id_t)rp->pid, &info, WEXITED | WNOHANG | WNOWAIT);
 	status = atomic_exchange(&rp->shared->status, NO_STATUS);
-	rp->command = rp->shared->command;
-	rp->overslept = rp->shared->overslept;
+	rp->overdue = rp->shared->overdue;
+	rp->suspended = rp->shared->suspended;
 	if (status != NO_STATUS)
 		rp->status = status;
 	if (info.si_pid != 0) {
@@ -521,7 +645,7 @@ static void forward_signal(const struct foreground *f, struct reaper *reaper)
 	siginfo_t info;
 	int sig = sigwaitinfo(&f->signals, &info);
 
-	if (sig > 0 && sig != SIGCHLD && !reaper_group_has_signal(&info))
+	if (sig > 0 && sig != SIGCHLD && !group_has_signal(&info))
 		reaper_forward_signal(reaper, sig);
 }
 

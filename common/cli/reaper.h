@@ -27,36 +27,45 @@
 
 #define REAPER_GRACE_MS 5000u
 
+/* The command's process group, and who gets a forwarded signal. */
+enum reaper_group {
+	REAPER_CHILD,	  /* the caller's; only the command */
+	REAPER_OWN_GROUP, /* its own; that group */
+	/* The caller's; the command and its descendants in that group, unless
+	 * the whole group got the signal. It takes one more process, which also
+	 * ends the descendants if caller and reaper are both killed. */
+	REAPER_SHARED_GROUP,
+};
+
 struct reaper_command {
 	const char *name; /* for messages */
 	/* Executes the command in the new process, where all signals are
 	 * blocked. Returns an exit status if that fails. */
 	int (*exec)(void *arg);
 	void *arg;
-	bool own_group;	  /* else it stays in the caller's process group */
-	bool on_terminal; /* that own group may become the foreground group */
+	enum reaper_group group;
+	char **caller_argv; /* of main(); for REAPER_SHARED_GROUP */
 	/* By lock_clock_ms(), in shared memory, and only ever raised. Enforced
 	 * even if caller and reaper are stopped. NULL: none. */
 	const _Atomic uint64_t *deadline_ms;
-	/* The same, or NULL. If the command is stopped then, it is terminated,
-	 * and the caller is continued. */
-	const _Atomic uint64_t *stopped_until_ms;
+	/* The same, or NULL, for SIGTERM. A caller that may have been suspended
+	 * with the command is then continued. */
+	const _Atomic uint64_t *term_ms;
 	/* Called in the reaper when no descendant is left, even if the caller
 	 * has died. Not if the reaper is killed or fails. NULL: none. */
 	void (*clean_up)(void *arg);
 };
 
 struct reaper {
-	pid_t pid;
+	pid_t pid; /* the caller's child */
 	struct reaper_shared *shared;
 	const char *name;
-	bool spares_daemons;
+	bool spares_daemons, has_keeper;
 	/* Set by reaper_poll(): */
-	pid_t command;
 	int status;	/* of the command, as from waitpid() */
-	int typed;	/* the signal of ^C or ^\, if its own group got one */
 	bool expired;	/* the deadline passed */
-	bool overslept; /* see stopped_until_ms */
+	bool overdue;	/* term_ms passed */
+	bool suspended; /* and the command was stopped then */
 	bool killed;	/* the reaper was killed; status says SIGKILL */
 };
 
@@ -75,14 +84,10 @@ enum reaper_event reaper_poll(struct reaper *rp);
 /* Records a signal that the caller received. SIGHUP, SIGINT, SIGQUIT and
  * SIGTERM interrupt the command, unless the caller ignores them (nohup). */
 void reaper_note_signal(struct reaper *rp, int sig);
-/* Also sends it to the command, or to its group if it has its own. */
+/* Also sends it on; see enum reaper_group. */
 void reaper_forward_signal(struct reaper *rp, int sig);
-/* Whether a terminal has sent it, and so also to a command in our group. */
-bool reaper_group_has_signal(const siginfo_t *info);
-
-/* SIGTTIN or SIGTTOU, if any process in the command's own group has been denied
- * the terminal since the last call; else 0. */
-int reaper_take_denial(struct reaper *rp);
+/* The same, but does not repeat what an outer reaper sent to a shared group. */
+void reaper_pass_signal(struct reaper *rp, const siginfo_t *info);
 
 /* Send SIGTERM, or SIGKILL, to the command and all its descendants now. */
 void reaper_terminate(struct reaper *rp);

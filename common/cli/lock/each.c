@@ -158,7 +158,7 @@ static int put_off(const struct each *each, kv *db, int status)
 static int report(const struct each *each, kv *db, struct command *command,
 		  int status)
 {
-	bool stopped = command->asked != 0 || command->signal != 0;
+	bool stopped = command->asked != 0;
 	char text[KEY_TEXT_MAX];
 	int r = 0;
 
@@ -211,7 +211,7 @@ static bool work(const struct each *each, kv *db, const struct guard *guard,
 	}
 	if (command->asked != 0)
 		*status = 128 + command->asked;
-	return command->asked == 0 && command->signal == 0;
+	return command->asked == 0;
 }
 
 /* ---- the queue ---- */
@@ -264,7 +264,6 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 	int status;
 
 	command->drain_signal = each->drain_signal;
-	command->background = each_is_supervised(each);
 	catch_drain(each);
 	pthread_sigmask(SIG_SETMASK, NULL, &mask);
 	while (!tally->draining) {

@@ -4,8 +4,9 @@
 #include "cli/lock/holder.h"
 
 #include "base/parse.h"
-#include "cli/lock/terminal.h"
+#include "base/process.h"
 #include "cli/program.h"
+#include "cli/terminal.h"
 #include "client/autostart.h"
 #include "client/open.h"
 #include "fs/flags.h"
@@ -22,10 +23,11 @@
 
 /* ---- options ---- */
 
-void holder_init(struct holder *h)
+void holder_init(struct holder *h, char **main_argv)
 {
 	*h = (struct holder){
 		.where.server_only = true,
+		.main_argv = main_argv,
 		.lock.ttl_ms = TTL_MS,
 		.wait_ms = UINT64_MAX,
 		.refused = 1,
@@ -68,6 +70,7 @@ static int take_drain(void *context, const char *text)
 	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
 		if (strcasecmp(name, signals[i].name) == 0) {
 			h->each.drain_signal = signals[i].number;
+			h->each.has_drain = true;
 			return 0;
 		}
 	return err_set(KV_EUSAGE,
@@ -256,13 +259,25 @@ static int open_store(struct holder *h, kv **db)
 	}
 }
 
+/* Only the caller's process group can use the terminal beside the caller. In
+ * that group, the command's descendants can only be found through /proc. */
+static bool shares_group(const struct holder *h)
+{
+	return h->foreground || (terminal_exists() && process_can_scan() &&
+				 !each_is_supervised(&h->each));
+}
+
 /* Holds the lock for the command, or is one worker of a queue. */
 static int run(void *arg)
 {
 	struct holder *h = arg;
 	struct client_lock *lock = &h->lock;
 	struct command command = {
-		.argv = h->argv, .input = -1, .in_our_group = h->foreground};
+		.argv = h->argv,
+		.main_argv = h->main_argv,
+		.input = -1,
+		.in_our_group = shares_group(h),
+	};
 	struct guard guard;
 	struct buf holder = {0};
 	static kv *db; /* it outlives this call if the lock is lost */
@@ -300,12 +315,6 @@ static int run(void *arg)
 	buf_release(&holder);
 	buf_release(&h->queue.key);
 	buf_release(&h->queue.value);
-	/* As with flock and xargs, ^C reaches the script around us. A shell
-	 * ends that only if we die of the signal. */
-	if (command.signal != 0)
-		kill(0, command.signal);
-	if (command.signal != 0 && (status != 0 || lock->queue != NULL))
-		terminal_die_of(command.signal);
 	if (status == 128 + command.asked || (command.is_typed && status != 0))
 		terminal_die_of(command.asked);
 	return status;

@@ -13,7 +13,8 @@ struct holder {
 	struct client_lock lock; /* with a name, or with `queue` */
 	struct client_queue queue;
 	struct each each;
-	char **argv; /* the command */
+	char **argv;	  /* the command */
+	char **main_argv; /* of this program */
 	uint64_t wait_ms;
 	uint64_t hold_ms; /* nobody else gets the lock sooner after its grant */
 	unsigned refused; /* the exit status if the lock was not acquired */
@@ -24,7 +25,7 @@ struct holder {
 	bool has_worker_option;
 };
 
-void holder_init(struct holder *h);
+void holder_init(struct holder *h, char **main_argv);
 
 /* Adds the options of a lock and of a worker. In kv-queue they are for "work".
  */

@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "cli/progress.h"
+#include "cli/terminal.h"
 #include "client/lock.h"
 
 #include <signal.h>
@@ -55,15 +56,14 @@ void guard_until(const struct guard *guard, uint64_t when_ms);
 
 struct command {
 	char **argv;
+	char **main_argv;  /* of this program */
 	int input;	   /* what it reads; -1: standard input */
 	int drain_signal;  /* is not forwarded; 0: none */
-	bool background;   /* it does not get the terminal */
-	bool in_our_group; /* --foreground */
+	bool in_our_group; /* else it gets its own process group */
 	/* How it ended: */
 	bool never_ran;
-	bool lost;  /* it was ended because the lock may be another's */
-	int signal; /* that the terminal sent to its group, not ours; or 0 */
-	int asked;  /* the last one handed on that is to end programs; or 0 */
+	bool lost; /* it was ended because the lock may be another's */
+	int asked; /* the last one handed on that is to end programs; or 0 */
 	bool is_typed; /* that one came from the terminal */
 	bool silent;   /* no server answers: the guard gives back the lock */
 };
@@ -111,13 +111,17 @@ struct each {
 	bool strict; /* exit 1 if a job was given up */
 	bool quiet;  /* do not report why no job was available */
 	int drain_signal;
+	bool has_drain;		  /* --drain was given */
 	unsigned workers, number; /* how many, and which one this is */
 	struct tally *tally;
 };
 
+/* Whether the workers run below a supervisor, where the terminal's signals
+ * reach neither them nor their jobs. */
 static inline bool each_is_supervised(const struct each *each)
 {
-	return each->workers > 1 || each->shows_progress;
+	return each->workers > 1 || each->shows_progress ||
+	       (each->has_drain && terminal_exists());
 }
 
 /* Runs the command for one job after the other. Returns 0 if it has run out of

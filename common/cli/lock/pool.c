@@ -9,7 +9,7 @@
 #include "cli/program.h"
 
 #include "cli/lock/parts.h"
-#include "cli/lock/terminal.h"
+#include "cli/terminal.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

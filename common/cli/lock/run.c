@@ -2,9 +2,9 @@
  * run.c - the command that runs while the lock is held.
  *
  * It runs below a reaper (cli/reaper.h): in our process group, or in its own,
- * which shares the terminal (terminal.h). One thread renews the lease, since a
- * server may be slow to answer. The main thread waits for the reaper, a signal
- * to forward, or the time when the command has to end.
+ * which never gets the terminal. One thread renews the lease, since a server
+ * may be slow to answer. The main thread waits for the reaper, a signal to
+ * forward, or the time when the command has to end.
  *
  * While the command is stopped, the lock is not renewed: it would keep others
  * waiting for ever.
@@ -13,8 +13,8 @@
 
 #include "base/thread.h"
 #include "cli/lock/parts.h"
-#include "cli/lock/terminal.h"
 #include "cli/reaper.h"
+#include "cli/terminal.h"
 #include "client/autostart.h"
 #include "client/open.h"
 #include "fs/flags.h"
@@ -27,7 +27,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
-/* Between two looks at a plain directory, or at a stopping command. */
+/* Between two looks at a plain directory. */
 #define LOOK_MS 100u
 
 /* What the thread shares with the other, of which the last one frees it. */
@@ -51,8 +51,7 @@ struct run {
 	const struct guard *guard;
 	struct renewal *renewal; /* NULL: short commands need none */
 	struct reaper reaper;
-	sigset_t mask; /* for the command */
-	struct terminal terminal;
+	sigset_t mask;	   /* for the command */
 	bool is_local;	   /* an on-demand server has granted the lock */
 	bool renews;	   /* it was tried to begin with that */
 	bool stopped;	   /* the command is */
@@ -194,7 +193,6 @@ static int become(void *arg)
 	pid_t self = getpid();
 	int status;
 
-	terminal_enter(&run->terminal);
 	/* From here on the guard knows whom to end. */
 	guard_tell(run->guard, self);
 	status = program_become(run->command->argv, run->command->input,
@@ -209,10 +207,11 @@ static int start(struct run *run)
 		.name = run->command->argv[0],
 		.exec = become,
 		.arg = run,
-		.own_group = !run->command->in_our_group,
-		.on_terminal = run->terminal.fd >= 0,
+		.group = run->command->in_our_group ? REAPER_SHARED_GROUP
+						    : REAPER_OWN_GROUP,
+		.caller_argv = run->command->main_argv,
 		.deadline_ms = &run->guard->board->kill_ms,
-		.stopped_until_ms = &run->guard->board->term_ms,
+		.term_ms = &run->guard->board->term_ms,
 	};
 
 	return reaper_start(&run->reaper, &command);
@@ -226,18 +225,14 @@ static enum reaper_event poll_command(struct run *run)
 		run->stopped = WIFSTOPPED(run->reaper.status);
 		if (run->renewal != NULL)
 			run->renewal->stopped = run->stopped;
-		terminal_on_status(&run->terminal, run->reaper.command,
-				   run->reaper.status);
-		if (run->stopped && run->command->background &&
+		if (run->stopped && !run->command->in_our_group &&
 		    (WSTOPSIG(run->reaper.status) == SIGTTIN ||
 		     WSTOPSIG(run->reaper.status) == SIGTTOU))
 			program_log("", program_invocation_short_name,
-				    "a job has stopped: it cannot use the "
-				    "terminal with -P or --progress");
+				    "the command has stopped: it cannot use "
+				    "the terminal with -P, --progress or "
+				    "--drain, or without /proc");
 	}
-	if (event == REAPER_IDLE && !run->reaper.overslept)
-		terminal_on_denial(&run->terminal, run->reaper.command,
-				   reaper_take_denial(&run->reaper));
 	return event;
 }
 
@@ -249,7 +244,7 @@ static void report_loss(struct run *run, bool lost)
 	fprintf(stderr, "%s: the lock '%s' %s: terminating the command%s\n",
 		program_invocation_short_name, key_text(run->lock->name, text),
 		lost ? "was lost" : "could not be renewed in time",
-		run->reaper.overslept ? ", which was suspended" : "");
+		run->reaper.suspended ? ", which was suspended" : "");
 }
 
 /* The lock went with its store; see cluster/placeholder.h. */
@@ -282,7 +277,7 @@ static uint64_t mind_time(struct run *run)
 	uint64_t now = lock_clock_ms();
 	uint64_t from = n != NULL ? n->from_ms : lock->from_ms;
 	uint64_t term =
-		lost || run->reaper.overslept ? 0 : run->guard->board->term_ms;
+		lost || run->reaper.overdue ? 0 : run->guard->board->term_ms;
 	uint64_t end = lost ? 0 : run->guard->board->kill_ms;
 	uint64_t third = from + lock->ttl_ms / 3;
 
@@ -303,6 +298,33 @@ static uint64_t mind_time(struct run *run)
 	return run->killed ? now + 1000 : run->told ? end : term;
 }
 
+/* Returns whether the signal asks the command to end. */
+static bool note_signal(struct command *command, const siginfo_t *info)
+{
+	command->is_typed = info->si_code == SI_KERNEL;
+	if (info->si_signo == SIGUSR1 || info->si_signo == SIGUSR2)
+		return false;
+	command->asked = info->si_signo;
+	return true;
+}
+
+static bool is_for_command(const siginfo_t *info)
+{
+	return info->si_signo != SIGCHLD && !terminal_is_ignored(info);
+}
+
+/* A signal for a shared group may have ended the command before we saw it. */
+static void note_last_signals(struct command *command, const sigset_t *set)
+{
+	siginfo_t info;
+
+	for (int i = 0;
+	     i < NSIG && sigtimedwait(set, &info, &(struct timespec){0}) > 0;
+	     i++)
+		if (is_for_command(&info))
+			(void)note_signal(command, &info);
+}
+
 /* False, with err_text(): the command was not started. */
 static bool await(struct run *run, const sigset_t *set)
 {
@@ -310,9 +332,8 @@ static bool await(struct run *run, const sigset_t *set)
 
 	while ((event = poll_command(run)) == REAPER_IDLE) {
 		uint64_t next = mind_time(run), now = lock_clock_ms();
-		bool polls = run->is_local || run->terminal.denial != 0;
 		uint64_t left = MIN(next > now ? next - now : 0,
-				    polls ? LOOK_MS : UINT64_MAX);
+				    run->is_local ? LOOK_MS : UINT64_MAX);
 		const struct timespec t = {
 			.tv_sec = (time_t)(left / 1000),
 			.tv_nsec = (long)(left % 1000) * 1000000,
@@ -321,24 +342,15 @@ static bool await(struct run *run, const sigset_t *set)
 		int sig = sigtimedwait(set, &info, &t);
 
 		extend_if_paused(run);
-		if (sig <= 0 || sig == SIGCHLD ||
-		    terminal_on_signal(&run->terminal, run->guard->board->group,
-				       &info))
+		if (sig <= 0 || !is_for_command(&info))
 			continue;
-		if (run->command->in_our_group &&
-		    reaper_group_has_signal(&info))
-			reaper_note_signal(&run->reaper, sig);
-		else
-			reaper_forward_signal(&run->reaper, sig);
-		run->command->is_typed = info.si_code == SI_KERNEL;
-		if (sig == SIGUSR1 || sig == SIGUSR2)
-			continue;
-		run->command->asked = sig;
-		if (run->stopped || run->terminal.is_held)
+		reaper_pass_signal(&run->reaper, &info);
+		if (note_signal(run->command, &info) && run->stopped)
 			reaper_forward_signal(&run->reaper, SIGCONT);
-		run->terminal.is_held = false;
 	}
-	if ((run->reaper.expired || run->reaper.overslept) && !run->told)
+	if (run->command->in_our_group)
+		note_last_signals(run->command, set);
+	if ((run->reaper.expired || run->reaper.overdue) && !run->told)
 		report_loss(run, false);
 	if (!run->told && is_discarded(run))
 		report_loss(run, true);
@@ -352,10 +364,6 @@ static int status_of(const struct run *run)
 
 	if (run->told)
 		return STATUS_LOST;
-	if (run->terminal.is_lent && (sig == SIGINT || sig == SIGQUIT))
-		run->command->signal = sig;
-	else if (run->reaper.typed != run->command->drain_signal)
-		run->command->signal = run->reaper.typed;
 	return sig != 0 ? 128 + sig : WEXITSTATUS(run->reaper.status);
 }
 
@@ -407,11 +415,6 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 	int status;
 
 	run_signals(&set);
-	terminal_begin(&run.terminal,
-		       command->background || command->in_our_group
-			       ? -1
-			       : terminal_find(),
-		       lock->queue != NULL, &set);
 	if (command->drain_signal != 0)
 		sigdelset(&set, command->drain_signal);
 	pthread_sigmask(SIG_BLOCK, &set, &run.mask);
@@ -429,7 +432,8 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 		end_renewal(run.renewal);
 	guard_until(guard, 0);
 	status = started ? status_of(&run) : STATUS_CANNOT;
-	terminal_reclaim(&run.terminal, run.reaper.command);
+	if (command->in_our_group)
+		terminal_reclaim();
 	if (run.reaper.killed)
 		raise(SIGKILL); /* "kill -9 $PPID" is meant for kv-lock */
 	return status;
