@@ -62,7 +62,7 @@ static int read_options(struct options *o, struct job *job, int argc,
 		 .given = &job->new_base},
 		{"keep", 0, "DURATION",
 		 "then remove older states: 12h, '7 days'",
-		 .given = &job->prunes, .take = take_keep, .selects = true},
+		 .given = &job->prunes, .take = take_keep},
 		{"prune", 0, NULL, "only remove them, without a backup",
 		 .given = &actions[PRUNE]},
 		{"dump", 0, NULL, "print the latest state as a dump",
@@ -70,14 +70,16 @@ static int read_options(struct options *o, struct job *job, int argc,
 		{"at", 0, "TIME",
 		 "the state at an ISO 8601 time, @SECONDS, '10 minutes ago', "
 		 "or a position",
-		 .given = &job->selects, .take = take_moment, .selects = true},
+		 .given = &job->selects, .take = take_moment},
+		{"choice", 0, "N",
+		 "if TIME is ambiguous: which of the listed states",
+		 .small = &job->choice, .min = 1},
 		{"prefix", 'p', "P", "only the keys that begin with P",
-		 .given = &job->selects, .slice = &job->prefix,
-		 .selects = true},
+		 .given = &job->selects, .slice = &job->prefix},
 		{"list", 'l', NULL, "print the times that can be restored",
 		 .given = &actions[LIST]},
 		{"log", 0, "KEY", "print each value of KEY, with its time",
-		 .given = &actions[LOG], .slice = &job->key, .selects = true},
+		 .given = &actions[LOG], .slice = &job->key},
 		{"json", 'j', NULL, "with --list or --log: print JSON lines",
 		 .given = &job->json},
 		{"verify", 0, NULL, "check every file",
@@ -119,6 +121,8 @@ static int check_job(const struct job *job, size_t operands)
 		why = "--keep requires a backup or --prune";
 	else if (job->selects && job->action != DUMP)
 		why = "--at and --prefix require --dump";
+	else if (job->choice != 0 && job->at.kind == MOMENT_LATEST)
+		why = "--choice requires --at";
 	else if (job->database.chosen && job->action != DUMP &&
 		 job->action != LOG)
 		why = "--db requires --dump or --log";
@@ -152,6 +156,7 @@ struct archive job_archive(const struct job *job)
 		.fan_in = MERGER_FAN_IN,
 		.now_ms = clock_wall_ms,
 		.boot = boot_id(),
+		.choice = job->choice,
 		.warn = program_complain,
 		.is_read = has_readers,
 	};

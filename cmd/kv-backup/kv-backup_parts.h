@@ -18,6 +18,7 @@ struct job {
 	uint64_t interval_ms; /* 0: the default */
 	uint64_t keep;	      /* seconds, if it prunes */
 	struct moment at;
+	unsigned choice;
 	struct slice prefix, key;
 	bool follow, new_base, prunes, selects, json;
 };

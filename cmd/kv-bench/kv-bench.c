@@ -217,7 +217,7 @@ static void add_load_options(struct options *o, struct bench *b)
 		 .given = &plan->verify},
 		{"hdr", 0, NULL, "print percentile tables", .take = take_hdr},
 		{"svg", 0, "FILE", "plot latency and throughput",
-		 .text = &b->svg},
+		 .text = &b->svg, .selects = true},
 		{"service-time", 0, NULL,
 		 "also plot service time, measured from sending",
 		 .given = &b->service_time},
@@ -398,7 +398,7 @@ int main(int argc, char **argv)
 	struct workdir w = {.fallback = spool_directory(),
 			    .run = run_in_workdir,
 			    .arg = &b};
-	struct options o = {.usage = USAGE};
+	struct options o = {.usage = USAGE, .overrides = true};
 	int r;
 
 	program_begin();

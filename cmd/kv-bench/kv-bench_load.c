@@ -49,7 +49,7 @@ void bench_report_interrupt(void)
 	if (sig != 0 && sig != SIGPIPE)
 		program_log("", program_invocation_short_name,
 			    "interrupted: the results are incomplete");
-	if (sig == SIGHUP || sig == SIGPIPE) {
+	if (sig != 0) {
 		signal(sig, SIG_DFL);
 		raise(sig);
 	}

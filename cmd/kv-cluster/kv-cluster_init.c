@@ -525,7 +525,7 @@ void init_add_options(struct options *o, struct init_options *init)
 		{"san", 0, "NAME",
 		 "init: add a host name or address to all certificates; may be "
 		 "repeated",
-		 .take = take_name, .commands = "init"},
+		 .take = take_name, .commands = "init", .repeats = true},
 		{"renew", 0, NULL, "init: renew the certificates",
 		 .given = &init->renew, .commands = "init"},
 		{"days", 0, "N", "init: how long new certificates last (365)",

@@ -76,12 +76,13 @@ static void add_options(struct options *o, struct crashtest *job)
 		 .commands = "kill cluster"},
 		{"history", 0, "FILE",
 		 "kill, cluster: write the operation history to FILE",
-		 .text = &job->history, .commands = "kill cluster"},
+		 .text = &job->history, .commands = "kill cluster",
+		 .selects = true},
 		{"dir", 'd', "DIR",
 		 "kill, cluster: work under DIR ($TMPDIR or /tmp); disk: the "
 		 "directory to test (.)",
-		 .text = &job->dir, .selects = true,
-		 .commands = "kill cluster disk"},
+		 .text = &job->dir, .commands = "kill cluster disk",
+		 .selects = true},
 		{"duration", 0, "SECONDS", "cluster: run for this long (20)",
 		 .number = &job->duration_ms, .unit = OPTION_SECONDS, .min = 1,
 		 .commands = "cluster"},
@@ -172,7 +173,8 @@ int main(int argc, char **argv)
 				.states = 100000};
 	const struct command *command = NULL;
 	struct out out;
-	struct options o = {.usage = USAGE};
+	struct options o = {
+		.usage = USAGE, .overrides = true, .reads_input = true};
 	int status, r;
 
 	program_begin();

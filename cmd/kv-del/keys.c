@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "cli/database.h"
 #include "cli/lines.h"
+#include "cli/load/source.h"
 #include "client/client.h"
 #include "client/open.h"
 
@@ -15,7 +16,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-int keys_read(struct batch *keys, const char *file, bool is_nul,
+#define PAIRS_AT_ONCE 16u
+
+int keys_read(struct batch *keys, const char *file, unsigned flags,
 	      unsigned database, const struct kv_options *atomic_in)
 {
 	struct database db = {.number = database};
@@ -30,8 +33,7 @@ int keys_read(struct batch *keys, const char *file, bool is_nul,
 	}
 	if (fd < 0)
 		return err_sys(errno, "cannot open %s", name);
-	lines_init(&in, fd, name,
-		   LINES_STRICT | (is_nul ? LINES_NUL : LINES_FIRST_COLUMN));
+	lines_init(&in, fd, name, LINES_STRICT | flags);
 	while (r == 0 && (r = lines_next(&in, &c.key)) == 1) {
 		arena_empty(&db.memory);
 		r = database_copy_key(&db, &c.key);
@@ -51,20 +53,51 @@ int keys_read(struct batch *keys, const char *file, bool is_nul,
 	return r;
 }
 
-void keys_hint_at_spaces(const struct request *req)
+/* `keys` has pairs: a listed key, and the same without its spaces. */
+static int check_pairs(kv *db, struct slice *keys, size_t n)
 {
-	for (size_t i = 0; i < req->nchanges; i++) {
-		struct slice key = req->changes[i].key;
-		char shown[KEY_TEXT_MAX];
+	struct request req = {.op = OP_MGET, .keys = keys, .nkeys = n};
+	char listed[KEY_TEXT_MAX];
+	struct reply reply;
+	int r = n != 0 ? client_ask_any_type(db, &req, &reply) : 0;
 
-		if (key.data[0] != ' ' && key.data[key.len - 1] != ' ')
+	for (size_t i = 0; r == 0 && i < n && i + 1 < reply.nitems; i += 2)
+		if (!reply.items[i].found && reply.items[i + 1].found)
+			r = err_set(KV_EDATA,
+				    "there is no key '%s', but there is one "
+				    "without its spaces: remove them from the "
+				    "list; nothing was deleted",
+				    key_text(keys[i], listed));
+	return r;
+}
+
+int keys_check_spaces(kv *db, const struct request *req)
+{
+	struct slice pairs[2 * PAIRS_AT_ONCE];
+	struct database copies = {0};
+	size_t n = 0;
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < req->nchanges; i++) {
+		struct slice name, trimmed;
+
+		copies.number = key_database(req->changes[i].key, &name);
+		trimmed = slice_trim(name);
+		if (trimmed.len == name.len || trimmed.len == 0)
 			continue;
-		fprintf(stderr,
-			"kv-del: warning: fewer keys were found than listed; "
-			"spaces are part of a key, as in '%s'\n",
-			key_text(key, shown));
-		return;
+		r = database_copy_key(&copies, &trimmed);
+		pairs[n++] = req->changes[i].key;
+		pairs[n++] = trimmed;
+		if (r == 0 && n == sizeof(pairs) / sizeof(*pairs)) {
+			r = check_pairs(db, pairs, n);
+			arena_empty(&copies.memory);
+			n = 0;
+		}
 	}
+	if (r == 0)
+		r = check_pairs(db, pairs, n);
+	arena_release(&copies.memory);
+	return r;
 }
 
 static int by_key(const void *a, const void *b)

@@ -5,6 +5,7 @@
 
 #include "cli/database.h"
 #include "cli/delete_chunks.h"
+#include "cli/lines.h"
 #include "cli/options.h"
 #include "cli/progress.h"
 #include "cli/records.h"
@@ -12,9 +13,6 @@
 #include "keys.h"
 
 #include <inttypes.h>
-#include <poll.h>
-#include <sys/ioctl.h>
-#include <sys/stat.h>
 
 #define USAGE                                                             \
 	"usage: kv-del [options] KEY...\n"                                \
@@ -36,7 +34,7 @@ struct job {
 	struct change each; /* what is done with a KEY */
 	uint64_t chunk;	    /* 0: one atomic write */
 	uint64_t total;	    /* keys with the prefix, if they were counted */
-	bool force, count, fenced, conditional, null, dry_run;
+	bool force, count, fenced, conditional, null, raw, escapes, dry_run;
 };
 
 static void add_options(struct options *o, struct job *job)
@@ -44,12 +42,17 @@ static void add_options(struct options *o, struct job *job)
 	const struct option_row rows[] = {
 		{"prefix", 'p', "P", "delete all keys that begin with P",
 		 .given = &job->req.has_range, .slice = &job->req.range.prefix,
-		 .selects = true, .abbreviation = 1},
+		 .abbreviation = 1},
 		{"keys-from", 0, "FILE",
 		 "delete the keys in FILE ('-': standard input)",
-		 .text = &job->file, .selects = true},
+		 .text = &job->file, .reads_input = true},
 		{"null", '0', NULL, "keys are unescaped and end with NUL",
 		 .given = &job->null},
+		{"raw", 0, NULL, "take the lines of FILE literally",
+		 .given = &job->raw},
+		{"escapes", 0, NULL,
+		 "decode their escapes, even if they look unintended",
+		 .given = &job->escapes},
 		{"dry-run", 0, NULL,
 		 "only print the keys that would be deleted",
 		 .given = &job->dry_run},
@@ -64,8 +67,7 @@ static void add_options(struct options *o, struct job *job)
 		 "in Ceph: atomic only within each hash tag",
 		 .given = &job->req.per_tag},
 		{"if-version", 0, "V", "only if the single KEY has version V",
-		 .given = &job->conditional, .number = &job->each.if_version,
-		 .selects = true},
+		 .given = &job->conditional, .number = &job->each.if_version},
 		{"fenced", 0, NULL,
 		 "only if kv-lock's fencing token is still valid",
 		 .given = &job->fenced},
@@ -93,17 +95,12 @@ static bool is_in_other_database(void *arg, struct slice key)
 	return key_has_database(key);
 }
 
-/* The writer of a pipe may not have printed yet. */
-static bool input_is_waiting(void)
+static unsigned format_of(const struct job *job)
 {
-	struct pollfd p = {.fd = STDIN_FILENO};
-	struct stat st;
-	int bytes;
-
-	if (fstat(p.fd, &st) != 0 || S_ISCHR(st.st_mode))
-		return false;
-	return (S_ISFIFO(st.st_mode) && poll(&p, 1, 0) == 0) ||
-	       (ioctl(p.fd, FIONREAD, &bytes) == 0 && bytes > 0);
+	if (job->null)
+		return LINES_NUL;
+	return LINES_FIRST_COLUMN | (job->raw ? LINES_RAW : 0) |
+	       (job->escapes ? 0 : LINES_UNSTATED);
 }
 
 static int take_keys(struct job *job, const struct options *o)
@@ -119,6 +116,11 @@ static int take_keys(struct job *job, const struct options *o)
 	if (job->null && job->file == NULL && !job->dry_run)
 		return err_set(KV_EUSAGE,
 			       "--null requires --keys-from or --dry-run");
+	if ((job->raw || job->escapes) &&
+	    (job->file == NULL || job->raw + job->escapes + job->null > 1))
+		return err_set(KV_EUSAGE,
+			       "--raw and --escapes require --keys-from, and "
+			       "exclude each other and --null");
 	if (job->req.has_range && count != 0)
 		return err_set(KV_EUSAGE,
 			       "unexpected argument '%s': KEY and --prefix are "
@@ -138,11 +140,12 @@ static int take_keys(struct job *job, const struct options *o)
 	if (job->conditional && count != 1)
 		return err_set(KV_EUSAGE,
 			       "--if-version requires exactly one KEY");
-	if (count == 1 && strcmp(keys[0], "-") == 0 && !o->has_dashes &&
-	    input_is_waiting())
-		program_log("", "kv-del",
-			    "warning: '-' is taken as a key; to read keys from "
-			    "standard input, use --keys-from -");
+	for (size_t i = 0; i < count && !o->has_dashes; i++)
+		if (strcmp(keys[i], "-") == 0)
+			return err_set(
+				KV_EUSAGE,
+				"write --keys-from - to read keys from "
+				"standard input, or '-- -' for the key '-'");
 	if (job->req.has_range && !empties_database_0(job))
 		r = database_prefix_of(&job->database, &job->req.range.prefix);
 	for (size_t i = 0; r == 0 && i < count; i++)
@@ -155,9 +158,10 @@ static int take_keys(struct job *job, const struct options *o)
 	}
 	/* Before the store is opened, which their producer may need. */
 	if (job->file != NULL)
-		r = keys_read(
-			&job->keys, job->file, job->null, job->database.number,
-			job->chunk == 0 && !job->dry_run ? &job->where : NULL);
+		r = keys_read(&job->keys, job->file, format_of(job),
+			      job->database.number,
+			      job->chunk == 0 && !job->dry_run ? &job->where
+							       : NULL);
 	job->req.changes = job->keys.changes;
 	job->req.nchanges = job->keys.count;
 	return r;
@@ -307,12 +311,11 @@ static int run(struct job *job, struct out *out)
 		r = kv_open(&db, &job->where);
 	if (r == 0 && job->fenced)
 		r = client_fence(db);
+	if (r == 0 && job->file != NULL && !job->null)
+		r = keys_check_spaces(db, &job->req);
 	if (r == 0)
 		r = job->dry_run ? preview(job, db, &count)
 				 : delete_keys(job, db, &count);
-	if (job->file != NULL && count < job->keys.count &&
-	    (r == 0 || r == KV_ENOTFOUND))
-		keys_hint_at_spaces(&job->req);
 	if (job->count && (r == 0 || r == KV_ENOTFOUND))
 		buf_printf(&out->buf, "%" PRIu64 "\n", count);
 	kv_close(db);
@@ -323,7 +326,7 @@ int main(int argc, char **argv)
 {
 	struct job job = {.req.op = OP_DELETE, .each.kind = CHANGE_DELETE};
 	struct out *out = &job.printer.out;
-	struct options o = {.usage = USAGE};
+	struct options o = {.usage = USAGE, .reads_input = true};
 	int r;
 
 	program_begin();

@@ -32,7 +32,7 @@ struct job {
 	struct slice key, fallback;
 	char **filter; /* NULL: the editor */
 	unsigned tries;
-	bool has_fallback, exact, print;
+	bool has_fallback, exact, force, print;
 
 	kv *db;
 	struct arena memory;
@@ -50,6 +50,9 @@ static void add_options(struct options *o, struct job *job)
 		{"print", 0, NULL, "print the new value", .given = &job->print},
 		{"exact", 0, NULL, "keep a newline that was added at the end",
 		 .given = &job->exact},
+		{"force", 0, NULL,
+		 "store a result that is no longer valid JSON",
+		 .given = &job->force},
 		{"tries", 0, "N", "run COMMAND at most N times (1000)",
 		 .small = &job->tries, .min = 1},
 		{0},
@@ -92,6 +95,7 @@ static bool ends_line(struct slice s)
 
 static int transform(struct job *job)
 {
+	struct err_saved why;
 	int r;
 
 	/* Others may need the directory, and an idle connection may time out.
@@ -104,7 +108,7 @@ static int transform(struct job *job)
 	r = job->filter != NULL
 		    ? run_filter(job->filter, job->old.value, &job->text)
 		    : run_editor(job->key, job->old.value, &job->text,
-				 job->file);
+				 job->file, &job->force);
 	if (r != 0)
 		return r;
 	if (!job->exact && !ends_line(job->old.value))
@@ -112,7 +116,14 @@ static int transform(struct job *job)
 	if (job->text.len == 0 && job->old.value.len != 0)
 		return err_set(KV_EDATA,
 			       "the result is empty: nothing was changed");
-	return client_check_value(buf_slice(&job->text));
+	r = client_check_value(buf_slice(&job->text));
+	if (r != 0 || job->force ||
+	    !format_breaks_json(job->old.value, buf_slice(&job->text)))
+		return r;
+	err_save(&why);
+	return err_set(KV_EDATA,
+		       "%s; nothing was changed (--force stores it anyway)",
+		       why.text);
 }
 
 static int write_value(struct job *job)
@@ -193,8 +204,6 @@ static int finish(struct job *job, int r)
 		return r > 0 ? r : err_exit_status(r);
 	if (job->file[0] != '\0')
 		unlink(job->file);
-	if (format_breaks_json(job->old.value, buf_slice(&job->text)))
-		program_complain();
 	if (job->filter == NULL &&
 	    slice_eq(job->old.value, buf_slice(&job->text)))
 		program_log("", program_invocation_short_name,

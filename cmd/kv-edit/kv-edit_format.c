@@ -67,6 +67,6 @@ bool format_breaks_json(struct slice before, struct slice after)
 			return false;
 		snprintf(why, sizeof(why), "is no longer JSON");
 	}
-	err_set(0, "warning: the value %s", why);
+	err_set(0, "the value %s", why);
 	return true;
 }

@@ -10,7 +10,7 @@
 const char *format_extension(struct slice key, struct slice value);
 
 /* Whether a JSON object, array or string has become invalid. If so, err_text()
- * is a warning for the user. */
+ * says where. */
 bool format_breaks_json(struct slice before, struct slice after);
 
 #endif

@@ -154,7 +154,7 @@ static int ask_what_now(const struct editing *e)
 
 /* `*is_new`: the file may hold something other than `text`. */
 static int edit_file(struct editing *e, struct slice text, struct buf *result,
-		     bool *is_new)
+		     bool *is_new, bool *force)
 {
 	const uint64_t start_ms = clock_monotonic_ms();
 	int answer = 'e';
@@ -170,7 +170,7 @@ static int edit_file(struct editing *e, struct slice text, struct buf *result,
 					   !slice_eq(buf_slice(result), text);
 		if (r == 0)
 			r = check_status(status, "the editor");
-		if (r != 0 || !*is_new ||
+		if (r != 0 || !*is_new || *force ||
 		    tcgetpgrp(STDIN_FILENO) != getpgrp() ||
 		    !isatty(STDERR_FILENO) ||
 		    clock_monotonic_ms() - start_ms < PERSON_MIN_MS ||
@@ -178,11 +178,12 @@ static int edit_file(struct editing *e, struct slice text, struct buf *result,
 			return r;
 		answer = ask_what_now(e);
 	}
-	return answer == 's' ? 0 : err_set(KV_EDATA, "nothing was changed");
+	*force = answer == 's';
+	return *force ? 0 : err_set(KV_EDATA, "nothing was changed");
 }
 
 int run_editor(struct slice key, struct slice text, struct buf *result,
-	       char path[PATH_MAX])
+	       char path[PATH_MAX], bool *force)
 {
 	const char *dir = spool_directory();
 	const char *extension = format_extension(key, text);
@@ -206,7 +207,7 @@ int run_editor(struct slice key, struct slice text, struct buf *result,
 	r = fill(fd, path, text);
 	close(fd);
 	if (r == 0)
-		r = edit_file(&e, text, result, &is_new);
+		r = edit_file(&e, text, result, &is_new, force);
 	if (!is_new) {
 		unlink(path);
 		path[0] = '\0';

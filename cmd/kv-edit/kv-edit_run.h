@@ -15,8 +15,9 @@ int run_filter(char *const *argv, struct slice text, struct buf *result);
 
 /* `path` becomes the name of the editor's file, for the caller to remove; it is
  * empty if that holds nothing new. Termination signals stay blocked, so that
- * the caller gets to store the text or to name the file. */
+ * the caller gets to store the text or to name the file. Unless *force is set,
+ * a person is asked about broken JSON, and may set it. */
 int run_editor(struct slice key, struct slice text, struct buf *result,
-	       char path[PATH_MAX]);
+	       char path[PATH_MAX], bool *force);
 
 #endif

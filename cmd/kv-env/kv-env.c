@@ -37,7 +37,7 @@ static int take_prefix(void *context, const char *prefix)
 		return err_set(KV_EUSAGE, "at most %u prefixes are allowed",
 			       PREFIXES_MAX);
 	job->prefixes[job->nprefixes++] = slice_str(prefix);
-	return 0;
+	return environment_check_prefix(slice_str(prefix));
 }
 
 static int take_allowed(void *context, const char *name)
@@ -52,13 +52,13 @@ static void add_options(struct options *o, struct job *job)
 		{"prefix", 'p', "P",
 		 "use the keys that begin with P; may be repeated, and later "
 		 "ones win",
-		 .take = take_prefix},
+		 .take = take_prefix, .repeats = true},
 		{"keep-case", 'k', NULL, "do not convert names to upper case",
 		 .given = &job->environment.keeps_case},
 		{"allow", 0, "NAME",
 		 "let a key set a protected variable, such as PATH or "
 		 "'GIT_AUTHOR_*'",
-		 .take = take_allowed},
+		 .take = take_allowed, .repeats = true},
 		{"watch", 'w', NULL, "restart COMMAND when a variable changes",
 		 .given = &job->watch},
 		{"interval", 0, "SECONDS",

@@ -63,17 +63,17 @@ static void add_older_options(struct options *o, struct job *job)
 		 .given = &job->env},
 		{"allow", 0, "NAME",
 		 "with --env: let a key set a protected variable",
-		 .take = take_allowed},
+		 .take = take_allowed, .repeats = true},
 		{"follow", 0, NULL,
 		 "print the records, then changes; see kv-watch",
 		 .given = &job->follow},
 		{"once", 0, NULL, "with --follow: exit when caught up",
 		 .given = &job->once},
 		{"after", 0, "N", "only changes after position N, or 'now'",
-		 .text = &job->after, .selects = true},
+		 .text = &job->after},
 		{"state", 0, "FILE",
 		 "resume from the position in FILE, and update it",
-		 .text = &job->state, .selects = true},
+		 .text = &job->state},
 		{"exec", 0, "COMMAND...",
 		 "run COMMAND for changes, or with the variables; must be the "
 		 "last option",
@@ -90,11 +90,10 @@ static void add_options(struct options *o, struct job *job)
 {
 	const struct option_row rows[] = {
 		{"prefix", 'p', "P", "all keys that begin with P ('': all)",
-		 .given = &job->has_range, .slice = &job->range.prefix,
-		 .selects = true},
+		 .given = &job->has_range, .slice = &job->range.prefix},
 		{"range", 'R', "FROM TO", "all keys with FROM <= key < TO",
 		 .given = &job->has_range, .slice = &job->range.from,
-		 .second = &job->range.to, .selects = true},
+		 .second = &job->range.to},
 		{"keys", 'k', NULL, "print keys only",
 		 .given = &job->range.keys_only},
 		{"values", 'v', NULL, "print values only, unescaped",
@@ -102,7 +101,7 @@ static void add_options(struct options *o, struct job *job)
 		{"count", 'c', NULL, "print the number of keys",
 		 .given = &job->count, .abbreviation = 1},
 		{"limit", 'n', "N", "at most N records",
-		 .number = &job->range.limit, .min = 1, .selects = true},
+		 .number = &job->range.limit, .min = 1},
 		{"reverse", 'r', NULL, "in descending key order",
 		 .given = &job->range.reverse, .abbreviation = 2},
 		{"with-key", 'H', NULL, "print a record even for a single KEY",
@@ -155,9 +154,12 @@ static bool means_input(const struct options *o)
 {
 	struct stat st;
 
-	return o->noperands == 1 && strcmp(o->operands[0], "-") == 0 &&
-	       !o->has_dashes && fstat(STDIN_FILENO, &st) == 0 &&
-	       !S_ISCHR(st.st_mode);
+	for (size_t i = 0; i < o->noperands; i++)
+		if (strcmp(o->operands[i], "-") == 0)
+			return !o->has_dashes &&
+			       fstat(STDIN_FILENO, &st) == 0 &&
+			       !S_ISCHR(st.st_mode);
+	return false;
 }
 
 static int choose_output(struct job *job, const struct options *o)
@@ -167,8 +169,13 @@ static int choose_output(struct job *job, const struct options *o)
 
 	job->keys = o->operands;
 	job->nkeys = o->noperands;
-	job->reads_keys = means_input(o) && job->fallback == NULL &&
-			  !job->print_version && !job->print_ttl;
+	job->reads_keys = means_input(o);
+	if (job->reads_keys && (job->nkeys != 1 || job->fallback != NULL ||
+				job->print_version || job->print_ttl))
+		return err_set(KV_EUSAGE,
+			       "keys from standard input cannot be combined "
+			       "with KEY, --default or --print-...; write "
+			       "'-- -' for the key '-'");
 	p->keys_only = job->range.keys_only;
 	job->formatted |=
 		p->keys_only || p->values_only || f->json || f->null || f->csv;
@@ -219,7 +226,7 @@ static int check_env(const struct job *job)
 		return err_set(KV_EUSAGE,
 			       "--env can be combined only with --prefix, "
 			       "--allow, --stale-ok and --exec");
-	return job->has_range ? 0
+	return job->has_range ? environment_check_prefix(job->range.prefix)
 			      : err_set(KV_EUSAGE, "--env requires --prefix");
 }
 
@@ -246,25 +253,25 @@ static int check_options(struct job *job)
 		return err_set(KV_EUSAGE, "--count, --limit and --reverse "
 					  "require --prefix or --range");
 	if (job->dump &&
-	    (job->range.keys_only || job->count || job->range.limit != 0 ||
-	     job->range.reverse || job->printer.format == RECORD_NUL))
+	    (job->nkeys != 0 || job->range.keys_only || job->count ||
+	     job->range.limit != 0 || job->range.reverse ||
+	     job->printer.format == RECORD_NUL))
 		return err_set(KV_EUSAGE, "--dump can be combined only with "
 					  "--prefix and --range");
 	if ((job->print_version || job->print_ttl) && job->nkeys != 1)
 		return err_set(KV_EUSAGE, "%s requires exactly one KEY",
 			       job->print_ttl ? "--print-ttl"
 					      : "--print-version");
-	if (job->fallback != NULL &&
-	    (job->nkeys != 1 || job->formatted || job->dump ||
-	     job->print_version || job->print_ttl))
+	if (job->fallback != NULL && (job->nkeys != 1 || job->formatted ||
+				      job->print_version || job->print_ttl))
 		return err_set(KV_EUSAGE,
 			       "--default requires exactly one KEY and no "
 			       "option that changes the output");
-	if (job->waits && (job->nkeys == 0 || job->reads_keys || job->dump ||
-			   job->where.stale_ok))
+	if (job->waits &&
+	    (job->nkeys == 0 || job->reads_keys || job->where.stale_ok))
 		return err_set(KV_EUSAGE,
 			       "--wait requires KEY arguments, and cannot be "
-			       "combined with --dump or --stale-ok");
+			       "combined with --stale-ok");
 	if (job->print_lag && !job->where.stale_ok)
 		return err_set(KV_EUSAGE, "--print-lag requires --stale-ok");
 	if (job->redis && (!job->dump || job->formatted))
@@ -370,11 +377,11 @@ static int run(struct job *job)
 
 	if (job->redis)
 		print_commands_begin(p);
-	else if (job->dump && !job->reads_keys)
+	else if (job->dump)
 		out_write_ahead(&p->out, DUMP_BEGIN);
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = client_check_key(slice_str(job->keys[i]));
-	p->opens_lazily = job->nkeys != 0 && !job->dump;
+	p->opens_lazily = job->nkeys != 0;
 	if (r == 0 && !job->reads_keys)
 		r = print_open(p, &job->where);
 	/* kv-set accepts empty input, but refuses a dump that is cut off. */
@@ -437,7 +444,7 @@ static int wait_and_run(struct job *job)
 int main(int argc, char **argv)
 {
 	struct job job = {.where.read_only = true};
-	struct options o = {.usage = USAGE};
+	struct options o = {.usage = USAGE, .reads_input = true};
 	struct out *out = &job.printer.out;
 	int r;
 

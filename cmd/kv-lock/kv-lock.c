@@ -51,8 +51,7 @@ static void add_options(struct options *o, struct job *job)
 		 "last exit status and next try",
 		 .given = &job->json},
 		{"each", 0, "PREFIX", "run COMMAND for each job; see kv-queue",
-		 .given = &job->each, .slice = &h->queue.prefix,
-		 .selects = true},
+		 .given = &job->each, .slice = &h->queue.prefix},
 		{0},
 	};
 

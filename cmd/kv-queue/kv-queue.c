@@ -52,15 +52,13 @@ static int add(const struct job *job, struct out *out)
 /* It lists its locks, which are no jobs. */
 static int refuse_masterless(kv *db)
 {
-	struct reply reply;
-	int r = client_ask(db, &(struct request){.op = OP_INFO}, &reply);
+	bool has_queues;
+	int r = client_has_queues(db, &has_queues);
 
-	for (size_t i = 0; r == 0 && i < reply.ninfo; i++)
-		if (strcmp(reply.info[i].name, "mode") == 0 &&
-		    slice_eq(reply.info[i].text, slice_str("masterless")))
-			return err_set(KV_EUSAGE, "a masterless cluster does "
-						  "not support job queues");
-	return r;
+	return r != 0 || has_queues
+		       ? r
+		       : err_set(KV_EUSAGE, "a masterless cluster does not "
+					    "support job queues");
 }
 
 static int list(const struct job *job, struct out *out)
@@ -71,10 +69,12 @@ static int list(const struct job *job, struct out *out)
 	if (r == 0 && !autostart_is_used())
 		r = refuse_masterless(db);
 	if (r == 0)
-		r = lock_list_jobs(db, job->holder.queue.prefix,
-				   (job->json ? LIST_JSON : 0) |
-					   (job->values ? LIST_VALUES : 0),
-				   out);
+		r = lock_list_jobs(
+			db, job->holder.queue.prefix,
+			(job->json ? LIST_JSON : 0) |
+				(job->values ? LIST_VALUES : 0) |
+				(job->holder.queue.nested ? 0 : LIST_NAME),
+			out);
 	kv_close(db);
 	return r;
 }
@@ -99,7 +99,7 @@ static int await(const struct job *job, struct out *out)
 	kv_close(db);
 	return r != 0 ? r
 		      : wait_for_no_strings(&where, h->queue.prefix,
-					    deadline_ms);
+					    !h->queue.nested, deadline_ms);
 }
 
 static int retry(const struct job *job, struct out *out)
@@ -163,11 +163,13 @@ static void add_options(struct options *o, struct job *job)
 		{"lines", 0, NULL,
 		 "add: each line of standard input is a job; all or none",
 		 .given = &job->add.lines, .commands = "add"},
+		{"escapes", 0, NULL,
+		 "add --lines: decode escapes, as kv-get prints them",
+		 .given = &job->add.escapes, .commands = "add"},
 		{"raw", 0, NULL,
-		 "add --lines: lines have no escapes, as for JSON",
-		 .given = &job->add.raw, .commands = "add"},
-		{"null", '0', NULL,
-		 "add --lines: jobs end with NUL and have no escapes",
+		 "add --lines: take lines literally (the default)",
+		 .commands = "add"},
+		{"null", '0', NULL, "add --lines: jobs end with NUL",
 		 .given = &job->add.nul, .commands = "add"},
 		{"delay", 0, "SECONDS", "add: no worker gets the job earlier",
 		 .number = &job->add.delay_ms, .unit = OPTION_SECONDS,
@@ -179,22 +181,32 @@ static void add_options(struct options *o, struct job *job)
 		 .given = &job->json, .commands = "list"},
 		{"values", 'v', NULL, "list: also print the jobs' values",
 		 .given = &job->values, .commands = "list"},
+		{"nested", 0, NULL,
+		 "every key that begins with PREFIX is a job, even one of "
+		 "another queue",
+		 .given = &h->queue.nested, .commands = "work list wait retry"},
 		{.help = "\nwork (wait has -n and -w):"},
 		{"arg", 0, NULL,
 		 "pass the job as the last ARGUMENT, or for {}; {.} has no "
 		 "extension, {/} no directory, {/.} neither",
 		 .given = &h->each.as_argument, .commands = "work"},
+		{"embed", 0, NULL,
+		 "as --arg, and allow {} beside spaces, quotes or parentheses",
+		 .given = &h->each.embeds, .commands = "work"},
+		{"stdin", 0, NULL,
+		 "pass the job as input, and leave {} to COMMAND",
+		 .given = &h->each.as_input, .commands = "work"},
 		{"progress", 0, NULL,
 		 "show progress on a terminal, and print a summary",
 		 .given = &h->each.shows_progress, .commands = "work"},
 		{"give-up-on", 0, "STATUS",
 		 "do not retry a job that exits with STATUS; may be repeated",
-		 .given = &job->gives_up, .take = take_status,
+		 .given = &job->gives_up, .take = take_status, .repeats = true,
 		 .commands = "work"},
 		{"replace", 'I', "STRING",
-		 "replace STRING in the ARGUMENTs by the job, which is also "
-		 "the input unless --arg is given",
-		 .text = &h->each.placeholder, .commands = "work"},
+		 "as --arg, with STRING as the only placeholder",
+		 .given = &h->each.as_argument, .text = &h->each.placeholder,
+		 .commands = "work"},
 		{"lease", 0, "SECONDS",
 		 "a job is free this long after its worker's last renewal (10)",
 		 .number = &h->lock.ttl_ms, .unit = OPTION_SECONDS, .min = 1000,
@@ -203,8 +215,9 @@ static void add_options(struct options *o, struct job *job)
 		 "retry a failed job after this time, doubling up to MAX "
 		 "(1,5m)",
 		 .take = take_backoff, .commands = "work"},
-		{"strict", 0, NULL, "exit 1 if a job was given up",
-		 .given = &h->each.strict, .commands = "work"},
+		{"strict", 0, NULL,
+		 "exit 1 if a job was given up (the default)",
+		 .commands = "work"},
 		{0},
 	};
 	const struct option_row gap[] = {
@@ -236,8 +249,12 @@ static int check_options(struct job *job, const struct subcommand *command,
 		return err_set(KV_EUSAGE, "missing PREFIX");
 	if (job->add.nul && !job->add.lines)
 		return err_set(KV_EUSAGE, "--null requires --lines");
-	if (job->add.raw && !job->add.lines)
-		return err_set(KV_EUSAGE, "--raw requires --lines");
+	if (job->add.escapes && (!job->add.lines || job->add.nul))
+		return err_set(KV_EUSAGE,
+			       "--escapes requires --lines without --null");
+	for (size_t i = 1; command->run != NULL && i < o->noperands; i++)
+		if (options_check_operand(o, o->operands[i], "PREFIX") != 0)
+			return KV_EUSAGE;
 	if (job->add.lines && o->noperands > 1 &&
 	    strcmp(o->operands[1], "-") != 0)
 		return err_set(KV_EUSAGE,
@@ -266,6 +283,7 @@ static int check_options(struct job *job, const struct subcommand *command,
 			KV_EUSAGE,
 			"'%s' is not a command: options come before PREFIX",
 			job->rest[0]);
+	job->holder.each.as_argument |= job->holder.each.embeds;
 	if (arguments_check(&job->holder.each, job->rest) != 0)
 		return KV_EUSAGE;
 	return holder_check_options(&job->holder);

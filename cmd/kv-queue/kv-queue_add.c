@@ -13,8 +13,6 @@
 #include "ops/floor.h"
 #include "ops/ops.h"
 
-#include <inttypes.h>
-
 /* The longest request that a server accepts by default. */
 #define INPUT_MAX_MIB 256u
 
@@ -45,7 +43,7 @@ static int read_lines(struct new_jobs *jobs, const struct add_options *how)
 
 	lines_init(&in, STDIN_FILENO, "standard input",
 		   LINES_STRICT | (how->nul ? LINES_NUL : 0) |
-			   (how->raw ? LINES_RAW : LINES_OFFERS_RAW));
+			   (how->escapes ? 0 : LINES_RAW));
 	while (r == 0 && (r = lines_next(&in, &line)) == 1) {
 		if (line.len > KV_VALUE_MAX)
 			r = lines_fail(&in, KV_ETOOBIG,
@@ -62,14 +60,6 @@ static int read_lines(struct new_jobs *jobs, const struct add_options *how)
 			break;
 		buf_append_slice(&jobs->values, line);
 		r = note_job(jobs, line.len);
-	}
-	if (r == 0 && in.spoilt != 0) {
-		err_set(0,
-			"warning: line %" PRIu64
-			" of standard input: its backslashes are decoded as "
-			"escapes; use --raw to take them literally",
-			in.spoilt);
-		program_complain();
 	}
 	lines_release(&in);
 	return r;

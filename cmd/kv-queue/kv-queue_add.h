@@ -9,7 +9,7 @@
 
 struct add_options {
 	uint64_t delay_ms, ttl_ms;
-	bool lines, nul, raw;
+	bool lines, nul, escapes;
 };
 
 /* Adds `value`, standard input if that is "-", or with `lines` each line of

@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "cli/program.h"
 #include "client/client.h"
+#include "txn/name.h"
 
 struct retry {
 	kv *db;
@@ -84,6 +85,8 @@ static int note_key(void *arg, const struct item *item)
 {
 	struct retry *t = arg;
 
+	if (!t->queue->nested && !name_covers(t->queue->dead, item->key))
+		return 0;
 	buf_append(&t->page, &item->key.len, sizeof(item->key.len));
 	buf_append_slice(&t->page, item->key);
 	return buf_failed(&t->page) ? err_set(KV_ENOMEM, "out of memory") : 0;

@@ -493,6 +493,10 @@ static void add_server_options(struct options *options, struct serve_options *o)
 		{"allow-anyone", 0, NULL,
 		 "allow full access without authentication",
 		 .given = &s->allow_anyone},
+		{"allow-local", 0, NULL,
+		 "the same for every account on this machine, not only those "
+		 "that can write to DIR",
+		 .given = &s->allow_local},
 		{"tls-cert", 0, "FILE", "TLS certificate; reloaded on SIGHUP",
 		 .text = &s->tls_certificate},
 		{"tls-key", 0, "FILE", "TLS private key", .text = &s->tls_key},
@@ -759,7 +763,7 @@ static int check_options(struct serve_options *o)
 
 int serve_options_read(struct serve_options *o, int argc, char **argv)
 {
-	struct options options = {.usage = USAGE};
+	struct options options = {.usage = USAGE, .overrides = true};
 
 	add_server_options(&options, o);
 	add_tuning_options(&options, o);

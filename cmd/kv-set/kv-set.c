@@ -18,20 +18,21 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define USAGE                                                                  \
-	"usage: kv-set [options] KEY VALUE\n"                                  \
-	"       kv-set [options] KEY -\n"                                      \
-	"       kv-set [options] --add N KEY\n"                                \
-	"       kv-set [options] --append KEY VALUE\n"                         \
-	"       kv-set [options] --touch KEY\n"                                \
-	"       kv-set [options] --unique PREFIX VALUE\n"                      \
-	"       kv-set [options] --bulk [FILE | --from-redis ADDR]\n"          \
-	"       kv-set [options] --create\n"                                   \
-	"\n"                                                                   \
-	"Stores VALUE, or standard input (-), under KEY. The argument after\n" \
-	"KEY is always VALUE, even if it begins with a dash.\n"                \
-	"\nExamples:\n"                                                        \
-	"  $ kv-set --ttl 1h session:1 ada\n"                                  \
+#define USAGE                                                              \
+	"usage: kv-set [options] KEY VALUE\n"                              \
+	"       kv-set [options] KEY -\n"                                  \
+	"       kv-set [options] --add N KEY\n"                            \
+	"       kv-set [options] --append KEY VALUE\n"                     \
+	"       kv-set [options] --touch KEY\n"                            \
+	"       kv-set [options] --unique PREFIX VALUE\n"                  \
+	"       kv-set [options] --bulk [FILE | --from-redis ADDR]\n"      \
+	"       kv-set [options] --create\n"                               \
+	"\n"                                                               \
+	"Stores VALUE, or standard input (-), under KEY. Write -- before " \
+	"KEY\n"                                                            \
+	"if VALUE may look like an option.\n"                              \
+	"\nExamples:\n"                                                    \
+	"  $ kv-set --ttl 1h session:1 ada\n"                              \
 	"  $ kv-set --add 1 visits\n"
 
 /* What is done, and how many operands it takes. */
@@ -50,9 +51,8 @@ struct job {
 	const char *replace; /* a prefix, or NULL */
 	const char *vector;  /* a file, or NULL */
 	uint64_t by;	     /* of ADD; it is signed */
-	bool force; /* the prefix to replace, or the dump, may be empty */
-	bool dry_run, check_only, formatted, conditional, fenced, per_tag,
-		print_version;
+	bool force;
+	bool dry_run, check_only, conditional, fenced, per_tag, print_version;
 	char *operands[2]; /* KEY VALUE, or FILE */
 	int noperands;
 };
@@ -67,10 +67,11 @@ static enum mode mode_of(const struct job *job)
 	return mode;
 }
 
-/* VALUE is taken as it is, and options may still follow it. */
+/* VALUE may begin with a dash, and options may still follow it. */
 static int take_operand(void *context, char *word)
 {
 	struct job *job = context;
+	struct options *o = &job->options;
 	enum mode mode = mode_of(job);
 
 	if (job->noperands >= operands_of[mode])
@@ -79,21 +80,16 @@ static int take_operand(void *context, char *word)
 			mode == SET ? ": for several keys, pipe KEY<tab>VALUE "
 				      "lines into 'kv-set --bulk'"
 				    : "");
-	while (word != NULL) {
-		job->operands[job->noperands++] = word;
-		word = job->noperands < operands_of[mode]
-			       ? options_next_word(&job->options)
-			       : NULL;
-		if (word != NULL && !job->options.has_dashes &&
-		    options_recognize(&job->options, word)) {
-			err_set(0,
-				"warning: taking '%s' as the value: move it "
-				"before KEY, or use 'kv-set -- KEY VALUE'",
-				word);
-			program_complain();
-		}
-	}
-	return 0;
+	job->operands[job->noperands++] = word;
+	if (mode != BULK && options_check_dash(o, word) != 0)
+		return KV_EUSAGE;
+	if (job->noperands == operands_of[mode])
+		return 0;
+	word = options_next_word(o);
+	if (word == NULL)
+		return 0;
+	job->operands[job->noperands++] = word;
+	return options_check_operand(o, word, "KEY");
 }
 
 static int take_condition(struct job *job, enum kv_condition condition)
@@ -131,10 +127,10 @@ static int take_format(void *context, const char *name)
 	enum input_format before = job->input.format;
 	int r = input_format_parse(name, &job->input.format);
 
-	if (r == 0 && job->formatted && job->input.format != before)
+	if (r == 0 && job->input.has_format && job->input.format != before)
 		return err_set(KV_EUSAGE, "--format, --json, --null and "
 					  "--flatten are mutually exclusive");
-	job->formatted = true;
+	job->input.has_format = true;
 	return r;
 }
 
@@ -154,26 +150,6 @@ static int take_flatten(void *job, const char *arg)
 {
 	(void)arg;
 	return take_format(job, "object");
-}
-
-static int take_column(const char *option, const char **column, const char *arg)
-{
-	if (*column != NULL)
-		return err_set(KV_EUSAGE, "%s may be given only once", option);
-	*column = arg;
-	return 0;
-}
-
-static int take_key_column(void *job, const char *arg)
-{
-	return take_column("--key", &((struct job *)job)->input.key_column,
-			   arg);
-}
-
-static int take_value_column(void *job, const char *arg)
-{
-	return take_column("--value", &((struct job *)job)->input.value_column,
-			   arg);
 }
 
 static int take_delimiter(void *context, const char *text)
@@ -227,7 +203,7 @@ static void add_write_options(struct job *job)
 		 .min = 1},
 		{"vector", 0, "FILE",
 		 "store the JSON array in FILE as the key's vector",
-		 .text = &job->vector, .selects = true},
+		 .text = &job->vector, .reads_input = true},
 		{"add", 0, "N", "add N to the number under KEY, and print it",
 		 .given = &job->modes[ADD], .number = &job->by,
 		 .min = INT64_MIN},
@@ -252,8 +228,7 @@ static void add_write_options(struct job *job)
 		{"if-present", 0, NULL, "only if the key exists",
 		 .take = take_if_present},
 		{"if-version", 0, "V", "only if the key has version V",
-		 .number = &job->write.version, .take = take_if_version,
-		 .selects = true},
+		 .number = &job->write.version, .take = take_if_version},
 		{"fenced", 0, NULL,
 		 "only if kv-lock's fencing token is still valid",
 		 .given = &job->fenced, .abbreviation = 1},
@@ -291,9 +266,9 @@ static void add_bulk_options(struct job *job)
 		{"key", 0, "COLUMN",
 		 "csv, json: the key's column, several such as city,day, or "
 		 "@row to number the rows; the value is the row as JSON",
-		 .take = take_key_column},
+		 .text = &in->key_column},
 		{"value", 0, "COLUMN", "csv, json: the value's column instead",
-		 .take = take_value_column},
+		 .text = &in->value_column},
 		{"delimiter", 0, "C",
 		 "of csv, or between the names of --flatten (:); a character, "
 		 "or 'tab'",
@@ -314,24 +289,26 @@ static void add_bulk_options(struct job *job)
 		{"type", 0, "COLUMN=TYPE",
 		 "with --numbers: text, number, decimal-point, decimal-comma, "
 		 "or dates as dmy or mdy",
-		 .take = take_type},
+		 .take = take_type, .repeats = true},
 		{"skip-lines", 0, "N", "csv: skip the first N lines",
 		 .number = &in->skip_lines},
 		{"skip-row", 0, "LABEL",
 		 "csv: skip rows with this key or first cell",
-		 .take = take_skip_row},
+		 .take = take_skip_row, .repeats = true},
 		{"from-redis", 0, "ADDR",
 		 "copy a running Redis, not atomically (see $REDISCLI_AUTH, "
 		 "$KV_REDIS_PASSWORD_FILE)",
-		 .text = &in->redis, .selects = true, .secret = true},
+		 .text = &in->redis},
 		{"strip-prefix", 0, "P", "take P off each key",
-		 .text = &in->strip, .selects = true, .abbreviation = 1},
+		 .text = &in->strip, .abbreviation = 1},
 		{"prefix", 'p', "P", "put P before each key",
-		 .text = &in->prefix, .selects = true},
+		 .text = &in->prefix},
 		{"replace", 0, "P", "delete other keys that begin with P",
 		 .given = &in->must_be_whole, .text = &job->replace,
-		 .abbreviation = 1, .selects = true},
-		{"force", 'f', NULL, "with --replace: allow an empty P or dump",
+		 .abbreviation = 1},
+		{"force", 'f', NULL,
+		 "allow an empty P or dump with --replace; let a dump "
+		 "overwrite newer jobs",
 		 .given = &job->force},
 		{"chunk", 'c', "N", "write N records at a time",
 		 .number = &job->chunk, .min = 1, .abbreviation = 1},
@@ -389,9 +366,9 @@ static int check_input(const struct job *job)
 			       "--encoding requires --bulk and a text format");
 	if (o->types.n != 0 && !o->numbers)
 		return err_set(KV_EUSAGE, "--type requires --numbers");
-	if (o->redis != NULL &&
-	    (mode_of(job) != BULK || job->noperands != 0 || job->formatted ||
-	     job->replace != NULL || job->database.chosen))
+	if (o->redis != NULL && (mode_of(job) != BULK || job->noperands != 0 ||
+				 job->input.has_format ||
+				 job->replace != NULL || job->database.chosen))
 		return err_set(KV_EUSAGE,
 			       "--from-redis requires --bulk, without a FILE, "
 			       "a format, --replace or --db");
@@ -422,12 +399,12 @@ static int check_options(const struct job *job)
 {
 	if (mode_of(job) != BULK &&
 	    (job->chunk != 0 || job->replace != NULL || job->per_tag ||
-	     job->formatted || job->check_only))
+	     job->input.has_format || job->check_only))
 		return err_set(KV_EUSAGE, "--format, --chunk, --replace, "
 					  "--per-tag, --json, --null "
 					  "and --check-only require --bulk");
-	if (job->force && job->replace == NULL)
-		return err_set(KV_EUSAGE, "--force requires --replace");
+	if (job->force && mode_of(job) != BULK)
+		return err_set(KV_EUSAGE, "--force requires --bulk");
 	if (job->replace != NULL && job->replace[0] == '\0' && !job->force &&
 	    !job->dry_run)
 		return err_set(KV_EUSAGE,

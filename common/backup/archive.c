@@ -3,6 +3,7 @@
  */
 #include "backup/archive.h"
 
+#include "backup/records.h"
 #include "base/err.h"
 
 #include <inttypes.h>
@@ -352,6 +353,7 @@ struct merger archive_merger(struct archive *a, const char *spool_dir)
 
 struct filling {
 	struct run_writer writer;
+	uint64_t first_ms; /* no earlier state can be restored from it */
 	uint64_t entries, damaged;
 };
 
@@ -359,6 +361,8 @@ static int fill(void *arg, const struct entry *e)
 {
 	struct filling *f = arg;
 
+	if (records_is_delay(e->key) && e->expires_ms < f->first_ms)
+		return 0;
 	f->entries++;
 	f->damaged += (e->flags & ENTRY_DAMAGED) != 0;
 	return run_writer_add(&f->writer, e);
@@ -366,7 +370,7 @@ static int fill(void *arg, const struct entry *e)
 
 int archive_fill_base(struct volume *v, struct merger *m)
 {
-	struct filling f = {0};
+	struct filling f = {.first_ms = v->summary.first * 1000};
 	int r;
 
 	run_writer_init(&f.writer, v->pack);

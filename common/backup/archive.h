@@ -26,6 +26,7 @@ struct archive {
 	size_t sort_bytes, fan_in; /* SORTER_BYTES, MERGER_FAN_IN */
 	uint64_t (*now_ms)(void);  /* the host's wall clock */
 	uint64_t boot;	    /* identifies its monotonic clock; 0: unknown */
+	unsigned choice;    /* among the states of an ambiguous moment; or 0 */
 	void (*warn)(void); /* reports err_text() */
 	/* Whether a reader that has listed the archive is at work; or NULL. */
 	bool (*is_read)(const struct archive *a);

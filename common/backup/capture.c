@@ -49,6 +49,7 @@ enum { DONE = 1, STOPPED, TRY_NEXT_NODE };
 #define REPAIR_PAUSE_MIN_MS 1000u
 #define REPAIR_PAUSE_MAX_MS 600000u
 #define SCAN_PAUSE_MAX_MS 3600000u
+#define NOTED_JOBS_BYTES (16u << 20)
 
 struct barrier {
 	uint64_t sent_ms; /* monotonic */
@@ -83,6 +84,7 @@ struct capture {
 		uint64_t lost; /* values that the last attempt left */
 	} repair;
 	uint64_t bytes;
+	struct buf jobs; /* see stream_note_job() */
 };
 
 static void warn(const struct capture *c)
@@ -171,6 +173,8 @@ static int seal(struct capture *c, uint64_t until_ms)
 	bool news = recorder_has_news(r);
 	int code = c->streams && news ? confirm_stream(c) : 0;
 
+	if (code == 0 && c->streams)
+		code = stream_add_delays(&c->jobs, c->db, r);
 	if (code == 0 && c->streams)
 		code = read_store_clock(c);
 	if (code != 0)
@@ -362,8 +366,15 @@ static int take_step(struct capture *c, const struct recorder_step *step)
 	c->may_detour = is_replicated(c) &&
 			c->detours < client_feed_sources(c->db) + DETOURS_EXTRA;
 	rec->is_strict = c->may_detour;
+	r = h->flags & FEED_BASE_BEGINS || c->jobs.len > NOTED_JOBS_BYTES
+		    ? stream_add_delays(&c->jobs, c->db, rec)
+		    : 0;
+	if (r != 0)
+		return r;
 	r = recorder_take(rec, step);
 	c->archive_failed = r != 0;
+	if (r == 0 && step->entry != NULL)
+		stream_note_job(&c->jobs, step->entry);
 	if (r == 0 && (h->flags & FEED_BASE_BEGINS))
 		r = on_base(c);
 	if (r != 0)
@@ -503,8 +514,11 @@ static int end_attempt(struct capture *c, int code)
 	int r = 0;
 
 	snprintf(why, sizeof(why), "%s", err_text());
-	if (!c->archive_failed && recorder_has_news(&c->recorder))
+	/* Jobs whose delays are unknown are read again. */
+	if (!c->archive_failed && recorder_has_news(&c->recorder) &&
+	    c->jobs.len == 0)
 		r = seal(c, 0);
+	buf_release(&c->jobs);
 	recorder_drop(&c->recorder);
 	records_decoder_release(&c->recorder.parser.decoder);
 	return r != 0 ? r : code < 0 ? err_set(code, "%s", why) : code;

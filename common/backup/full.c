@@ -5,6 +5,7 @@
 
 #include "backup/collections.h"
 #include "base/err.h"
+#include "cli/delays.h"
 #include "client/client.h"
 
 #include <stdlib.h>
@@ -63,6 +64,26 @@ static int add_item(void *arg, const struct item *item)
 					    : sorter_add(&s->sorter, &e);
 }
 
+static int add_delays(struct scan *s, kv *db)
+{
+	struct delays delays = {0};
+	struct buf key = {0};
+	int r = delays_read(&delays, db, &(struct key_range){0});
+	size_t n;
+	const struct delay *list = delays_list(&delays, &n);
+
+	for (size_t i = 0; r == 0 && i < n; i++) {
+		const struct entry e = records_delay_entry(&list[i], &key);
+
+		s->volume.summary.entries++;
+		r = buf_failed(&key) ? backup_no_memory()
+				     : sorter_add(&s->sorter, &e);
+	}
+	buf_release(&key);
+	delays_release(&delays);
+	return r;
+}
+
 static int copy_all(struct archive *a, kv *db, struct scan *s)
 {
 	struct range all = {.whole = getenv("KV_TOKEN_FILE") != NULL};
@@ -75,6 +96,8 @@ static int copy_all(struct archive *a, kv *db, struct scan *s)
 		.arg = &s->volume,
 	};
 	r = client_scan(db, &all, SCAN_EXACT | SCAN_DAMAGED, add_item, NULL, s);
+	if (r == 0)
+		r = add_delays(s, db);
 	if (r == 0)
 		r = sorter_flush(&s->sorter);
 	sorter_release(&s->sorter);

@@ -32,6 +32,11 @@ static int on_entry(void *arg, const struct entry *e)
 	return sorter_add(&r->sorter, e);
 }
 
+int recorder_add(struct recorder *r, const struct entry *e)
+{
+	return on_entry(r, e);
+}
+
 static int on_record(void *arg, const struct record *rec)
 {
 	struct recorder *r = arg;

@@ -67,6 +67,9 @@ int recorder_refuse_store(const struct recorder *r);
 MUST_CHECK int recorder_take(struct recorder *r,
 			     const struct recorder_step *step);
 
+/* Adds to a commit that the file already has. */
+MUST_CHECK int recorder_add(struct recorder *r, const struct entry *e);
+
 /* Whether the file has a base or commits; and whether it should end. */
 bool recorder_has_news(const struct recorder *r);
 bool recorder_is_full(const struct recorder *r);

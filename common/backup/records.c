@@ -5,6 +5,8 @@
 
 #include "backup/file/pack.h"
 #include "base/err.h"
+#include "cli/delays.h"
+#include "ops/ops.h"
 #include "segment/prefix_tombstone.h"
 #include "txn/typed.h"
 
@@ -31,6 +33,35 @@ void records_decoder_release(struct records_decoder *d)
 	decompressor_release(&d->decompressor);
 }
 
+struct entry records_delay_entry(const struct delay *delay, struct buf *key)
+{
+	buf_clear(key);
+	buf_append_str(key, LOCK_KEY_PREFIX);
+	buf_append_slice(key, delay->key);
+	return (struct entry){.key = buf_slice(key),
+			      .version = delay->version,
+			      .expires_ms = delay->due_ms,
+			      .flags = ENTRY_TTL};
+}
+
+/* A backoff or a hold also has no holder, but not the version of a job. */
+static int take_delay(const char *at, const struct stored_item *item,
+		      struct entry *out)
+{
+	struct lock_facts lock;
+
+	if (item->flags & ITEM_TOMBSTONE || !item_sound(at, item))
+		return 0;
+	lock = lock_read(item->value);
+	if (lock.holder.len != 0)
+		return 0;
+	*out = (struct entry){.key = item->key,
+			      .version = item->version,
+			      .expires_ms = lock.since_ms + lock.ttl_ms,
+			      .flags = ENTRY_TTL};
+	return 1;
+}
+
 int records_entry(struct records_decoder *d, const char *at,
 		  struct stored_item *item, struct entry *out)
 {
@@ -39,6 +70,8 @@ int records_entry(struct records_decoder *d, const char *at,
 	if (is_prefix_tombstone(item->key)) {
 		e.key = tombstone_prefix(item->key);
 		e.flags = ENTRY_DELETED | ENTRY_PREFIX;
+	} else if (records_is_delay(item->key)) {
+		return take_delay(at, item, out);
 	} else if (key_is_system(item->key) && !key_is_subkey(item->key)) {
 		return 0;
 	} else if (item->flags & ITEM_TOMBSTONE) {

@@ -6,6 +6,7 @@
 #define BACKUP_RECORDS_H
 
 #include "backup/file/entry.h"
+#include "ops/floor.h"
 #include "segment/compress.h"
 
 #define RECORDS_ITEM_MAX (KV_VALUE_MAX + 2 * KV_KEY_MAX)
@@ -24,7 +25,8 @@ void records_decoder_release(struct records_decoder *d);
 
 struct record_parser {
 	/* Entries come before their record is verified. System keys other
-	 * than subkeys are left out. A result other than 0 is returned. */
+	 * than subkeys and delays are left out. A result other than 0 is
+	 * returned. */
 	int (*on_entry)(void *arg, const struct entry *e);
 	int (*on_record)(void *arg, const struct record *rec);
 	void *arg;
@@ -47,6 +49,16 @@ MUST_CHECK int records_parse(struct record_parser *p, uint64_t seed,
  * the decoder's. 1; 0: an archive leaves that key out; KV_E... */
 MUST_CHECK int records_entry(struct records_decoder *d, const char *at,
 			     struct stored_item *item, struct entry *out);
+
+/* A job's delay is an entry for its lock's key, with the job's version and no
+ * value, which expires when the job is due. `key` gets that key. */
+struct delay;
+struct entry records_delay_entry(const struct delay *delay, struct buf *key);
+
+static inline bool records_is_delay(struct slice key)
+{
+	return slice_has_prefix(key, slice_str(LOCK_KEY_PREFIX));
+}
 
 /* Forgets an incomplete record, and frees its memory. */
 void records_reset(struct record_parser *p);

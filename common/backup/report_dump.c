@@ -4,7 +4,9 @@
 #include "backup/report.h"
 
 #include "backup/collections.h"
+#include "backup/records.h"
 #include "base/err.h"
+#include "cli/delays.h"
 #include "cli/dump.h"
 #include "cli/records.h"
 #include "txn/typed.h"
@@ -16,6 +18,8 @@ struct dump {
 	struct dump_sum *sum;
 	struct subkeys subkeys;
 	struct buf string;
+	struct delays delays;
+	uint64_t due_ms; /* of the current entry */
 	bool database_0;
 	uint64_t time_ms;
 	uint64_t damaged;
@@ -31,6 +35,7 @@ static int print_item(void *arg, const struct item *item)
 
 	if (r != 0)
 		return r;
+	dump_write_due(to, item->part ? 0 : d->due_ms);
 	if (buf_failed(to))
 		return backup_no_memory();
 	dump_sum_add(d->sum, slice_of(to->data + from, to->len - from));
@@ -51,9 +56,10 @@ static int print_entry(void *arg, const struct entry *e)
 	int r = 0;
 
 	if ((e->expires_ms != 0 && e->expires_ms <= d->time_ms) ||
-	    key_is_subkey(e->key) ||
+	    key_is_system(e->key) ||
 	    (d->database_0 && key_has_database(e->key)))
 		return 0;
+	d->due_ms = delays_find(&d->delays, e->key, e->version);
 	if (collections_is_chunked(e->flags, e->value)) {
 		r = collections_read_string(&d->subkeys, e->value, &d->string,
 					    &intact);
@@ -70,10 +76,38 @@ static int print_entry(void *arg, const struct entry *e)
 	return r;
 }
 
+static int add_delay(void *arg, const struct entry *e)
+{
+	struct dump *d = arg;
+	const struct delay delay = {slice_from(e->key, strlen(LOCK_KEY_PREFIX)),
+				    e->expires_ms, e->version};
+
+	return delay.due_ms > d->time_ms ? delays_add(&d->delays, delay) : 0;
+}
+
+static int read_delays(struct dump *d, struct archive *a, const struct point *p,
+		       struct slice prefix)
+{
+	struct merger m = archive_merger(a, a->spool_dir);
+	struct buf locks = {0};
+	int r;
+
+	m.prefix =
+		records_delay_entry(&(struct delay){.key = prefix}, &locks).key;
+	r = buf_failed(&locks) ? backup_no_memory() : timeline_merge(a, p, &m);
+	if (r == 0)
+		r = merger_run(&m, add_delay, d);
+	merger_release(&m);
+	buf_release(&locks);
+	return r;
+}
+
 static int print_all(struct dump *d, struct merger *m, uint64_t floor)
 {
 	const struct dump_header header = {
-		floor, {.prefix = m->prefix, .database_0 = d->database_0}};
+		floor,
+		{.prefix = m->prefix, .database_0 = d->database_0},
+		d->delays.list.len != 0};
 	int r;
 
 	dump_write_header(&d->out->buf, d->sum, &header);
@@ -103,15 +137,18 @@ int report_dump(struct archive *a, struct moment at, struct slice prefix,
 	m.prefix = prefix;
 	if (r == 0)
 		r = timeline_find(&t, a, at, &p);
+	d.time_ms = p.time_ms;
+	if (r == 0)
+		r = read_delays(&d, a, &p, prefix);
 	if (r == 0)
 		r = timeline_merge(a, &p, &m);
-	d.time_ms = p.time_ms;
 	d.subkeys = (struct subkeys){.archive = a, .point = &p};
 	/* The newest floor: later tokens may still be in use. */
 	if (r == 0)
 		r = print_all(&d, &m, t.floor);
 	subkeys_release(&d.subkeys);
 	buf_release(&d.string);
+	delays_release(&d.delays);
 	merger_release(&m);
 	timeline_release(&t);
 	dump_sum_free(d.sum);

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "cli/delays.h"
 #include "client/client.h"
 #include "store/follow.h"
 
@@ -189,4 +190,77 @@ int stream_read(struct stream *s, kv *db, const struct feed_position *after,
 		snprintf(cursor, sizeof(cursor), "%" PRIu64 ".%016" PRIx64,
 			 after->version, after->stamp);
 	return client_follow_exact(db, cursor, goal, on_change, &r);
+}
+
+/* Followed by the key. */
+struct noted_job {
+	uint64_t version;
+	size_t key_len;
+};
+
+void stream_note_job(struct buf *jobs, const struct entry *e)
+{
+	const struct noted_job job = {e->version, e->key.len};
+
+	if (e->flags & ENTRY_DELETED ||
+	    name_trailing_digits(e->key) < SERIAL_DIGITS)
+		return;
+	buf_append(jobs, &job, sizeof(job));
+	buf_append_slice(jobs, e->key);
+}
+
+static struct delay take_noted(struct slice *jobs)
+{
+	struct noted_job job;
+	struct slice key;
+
+	memcpy(&job, jobs->data, sizeof(job));
+	key = slice_of(jobs->data + sizeof(job), job.key_len);
+	*jobs = slice_from(*jobs, sizeof(job) + job.key_len);
+	return (struct delay){.key = key, .version = job.version};
+}
+
+/* The keys that the jobs lie among. */
+static struct key_range range_of(struct slice jobs)
+{
+	struct slice first = take_noted(&jobs).key;
+	struct key_range range = {.prefix = first, .from = first};
+
+	while (jobs.len != 0) {
+		struct slice key = take_noted(&jobs).key;
+
+		range.prefix.len = keys_shared(range.prefix, key);
+		if (slice_cmp(key, range.from) < 0)
+			range.from = key;
+	}
+	return range;
+}
+
+int stream_add_delays(struct buf *jobs, kv *db, struct recorder *r)
+{
+	struct slice rest = buf_slice(jobs);
+	struct delays delays = {0};
+	struct buf key = {0};
+	int code = buf_failed(jobs) ? backup_no_memory() : 0;
+
+	if (code == 0 && rest.len != 0) {
+		const struct key_range range = range_of(rest);
+
+		code = delays_read(&delays, db, &range);
+	}
+	while (code == 0 && rest.len != 0) {
+		struct delay delay = take_noted(&rest);
+		struct entry e;
+
+		delay.due_ms = delays_find(&delays, delay.key, 0);
+		if (delay.due_ms == 0)
+			continue;
+		e = records_delay_entry(&delay, &key);
+		code = buf_failed(&key) ? backup_no_memory()
+					: recorder_add(r, &e);
+	}
+	buf_release(&key);
+	buf_release(jobs);
+	delays_release(&delays);
+	return code;
 }

@@ -48,4 +48,10 @@ MUST_CHECK int stream_read(struct stream *s, kv *db,
 			   const struct feed_position *after, uint64_t goal,
 			   stream_step_fn *fn, void *arg);
 
+/* A change stream has no locks, so the delays of its jobs are looked up. `jobs`
+ * collects the entries that may be jobs. The second adds their delays to the
+ * recorder's file, and empties it. */
+void stream_note_job(struct buf *jobs, const struct entry *e);
+MUST_CHECK int stream_add_delays(struct buf *jobs, kv *db, struct recorder *r);
+
 #endif

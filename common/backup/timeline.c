@@ -380,7 +380,8 @@ static void finish_second(const struct timeline *t, uint64_t time,
 	}
 }
 
-/* Whether the clock went back across that time, between two files. */
+/* Whether the clock went back across that time, between two files. One that is
+ * known to have run ahead had not passed it. */
 static bool is_repeated(const struct timeline *t, uint64_t time)
 {
 	bool passed = false;
@@ -394,7 +395,8 @@ static bool is_repeated(const struct timeline *t, uint64_t time)
 
 			if (passed && (has_commits ? m->first : until) <= time)
 				return true;
-			passed |= until > time + LAG_MAX;
+			passed |= MIN(settled_until(m), m->steady_ms / 1000) >
+				  time + LAG_MAX;
 		}
 	}
 	return false;
@@ -419,11 +421,99 @@ static int find_commit(struct archive *a, uint64_t time, struct point *out,
 	return r;
 }
 
+/* The states that an ambiguous moment may mean. */
+#define CHOICES_MAX 8u
+
+struct choices {
+	struct point points[CHOICES_MAX];
+	size_t n;
+};
+
+/* Adjoining periods share the state between them. */
+static void add_choice(struct choices *c, struct point p)
+{
+	const struct member_info *m = timeline_member(p.timeline, p.last);
+
+	p.version = MIN(p.version, m->to);
+	for (const struct point *q = c->points; q < c->points + c->n; q++) {
+		const struct period *period = p.period;
+
+		while (period > q->period && period->adjoins)
+			period--;
+		if (q->version == p.version && period == q->period)
+			return;
+	}
+	if (c->n < CHOICES_MAX)
+		c->points[c->n++] = p;
+}
+
+static int choose(const struct choices *c, const struct archive *a,
+		  struct moment at, const char *why, struct point *out)
+{
+	struct buf list = {0};
+
+	if (a->choice <= c->n && (a->choice != 0 || c->n == 1)) {
+		*out = c->points[MAX(a->choice, 1) - 1];
+		return 0;
+	}
+	for (size_t i = 0; i < c->n; i++) {
+		const struct point *p = &c->points[i];
+		char time[TIME_TEXT_MAX];
+
+		buf_printf(&list, "%s --choice %zu for ", i != 0 ? "," : "",
+			   i + 1);
+		if (at.kind == MOMENT_TIME)
+			buf_printf(&list, "position %" PRIu64, p->version);
+		else
+			buf_append_str(&list,
+				       time_text(p->time_ms / 1000, time));
+	}
+	err_set(KV_EUSAGE, "%s: write%.*s",
+		c->n > 1 ? why : "there is one state", (int)list.len,
+		list.data);
+	buf_release(&list);
+	return KV_EUSAGE;
+}
+
+/* Adds each state of the period during which the clock passed the time. */
+static int add_crossings(struct choices *c, struct archive *a,
+			 const struct period *p, uint64_t time)
+{
+	struct point state = c->points[0];
+	bool is_before = p->first <= time;
+	int r = 0;
+
+	state.period = p;
+	state.last = p->base;
+	state.version = p->from;
+	state.time_ms = time * 1000 + 999;
+	for (size_t i = p->base + 1; r == 0 && i < p->end; i++) {
+		const struct span *spans;
+		struct volume v;
+		size_t n;
+
+		r = archive_read(a, a->members[i], &v);
+		spans = volume_spans(&v, &n);
+		for (size_t k = 0; r == 0 && k < n; k++) {
+			if (is_before && spans[k].time > time + LAG_MAX)
+				add_choice(c, state);
+			is_before = spans[k].time <= time;
+			state.last = i;
+			state.version = spans[k].last;
+		}
+		volume_release(&v);
+	}
+	if (is_before && time <= p->last)
+		add_choice(c, state);
+	return r;
+}
+
 static int find_time(const struct timeline *t, struct archive *a,
 		     struct moment at, struct point *out)
 {
 	uint64_t time = at.value;
 	bool repeated = is_repeated(t, time);
+	struct choices choices = {0};
 	int r = 0;
 
 	if (!find_claim(t, time, out))
@@ -437,69 +527,73 @@ static int find_time(const struct timeline *t, struct archive *a,
 		out->last--;
 	if (out->last != out->period->base)
 		r = find_commit(a, time, out, &repeated);
-	if (r == 0 && repeated && !out->period->is_full) {
-		err_set(0,
-			"warning: the store's clock was set back, so this time "
-			"is ambiguous; restoring position %" PRIu64,
-			MIN(out->version, timeline_member(t, out->last)->to));
-		a->warn();
-	}
-	return r;
+	if (r != 0)
+		return r;
+	add_choice(&choices, *out);
+	for (size_t i = 0; r == 0 && repeated && i < t->count; i++)
+		if (!t->periods[i].is_full && !out->period->is_full)
+			r = add_crossings(&choices, a, &t->periods[i], time);
+	return r != 0 ? r
+		      : choose(&choices, a, at,
+			       "the store's clock was set back, so this time "
+			       "is ambiguous",
+			       out);
 }
 
-/* Whether a period after `p` has the position too, in another history. A base
- * at the end of `p` has no stamp if compaction has removed that record. */
-static bool is_reused(const struct timeline *t, const struct period *p,
-		      struct moment at)
+/* Whether `p` has the history of an earlier period. A base at the end of that
+ * has no stamp if compaction has removed the record. */
+static bool continues(const struct timeline *t, const struct period *earlier,
+		      const struct period *p)
 {
-	const struct member_info *end = timeline_member(t, p->end - 1);
+	const struct member_info *end = timeline_member(t, earlier->end - 1);
+	const struct member_info *base = timeline_member(t, p->base);
 
-	while (++p < t->periods + t->count) {
-		const struct member_info *base = timeline_member(t, p->base);
+	return base->to == end->to && !differ(base->id, end->id) &&
+	       !differ(base->stamp, end->stamp);
+}
 
-		if (compare(at, p) == 0 &&
-		    (base->to != end->to || differ(base->id, end->id) ||
-		     differ(base->stamp, end->stamp)))
-			return true;
-	}
-	return false;
+static int locate(const struct timeline *t, struct archive *a,
+		  const struct period *p, uint64_t position, struct point *out)
+{
+	const struct span *span;
+	struct volume v;
+	int r;
+
+	*out = (struct point){.timeline = t,
+			      .period = p,
+			      .last = p->base,
+			      .version = position};
+	while (timeline_member(t, out->last)->to < position)
+		out->last++;
+	out->time_ms = timeline_member(t, out->last)->first * 1000;
+	if (out->last == p->base)
+		return 0;
+	r = archive_read(a, a->members[out->last], &v);
+	span = volume_span(&v, position);
+	out->time_ms = span != NULL ? span->time * 1000 : v.summary.until_ms;
+	volume_release(&v);
+	return r;
 }
 
 static int find_position(const struct timeline *t, struct archive *a,
 			 struct moment at, struct point *out)
 {
-	const struct period *p = t->periods;
-	char text[TIME_TEXT_MAX];
+	const struct period *earlier = NULL;
+	struct choices c = {0};
 	int r = 0;
 
-	while (compare(at, p) != 0)
-		if (++p == t->periods + t->count)
-			return refuse(t, a, at);
-	out->period = p;
-	out->last = p->base;
-	while (timeline_member(t, out->last)->to < at.value)
-		out->last++;
-	out->version = at.value;
-	out->time_ms = timeline_member(t, out->last)->first * 1000;
-	if (out->last != p->base) {
-		const struct span *span;
-		struct volume v;
-
-		r = archive_read(a, a->members[out->last], &v);
-		span = volume_span(&v, at.value);
-		out->time_ms =
-			span != NULL ? span->time * 1000 : v.summary.until_ms;
-		volume_release(&v);
+	for (const struct period *p = t->periods;
+	     r == 0 && p < t->periods + t->count && c.n < CHOICES_MAX; p++) {
+		if (compare(at, p) != 0)
+			continue;
+		if (earlier == NULL || !continues(t, earlier, p))
+			r = locate(t, a, p, at.value, &c.points[c.n++]);
+		earlier = p;
 	}
-	if (r == 0 && is_reused(t, p, at)) {
-		err_set(0,
-			"warning: the store has had position %" PRIu64
-			" more than once; restoring that of %s; for a later "
-			"one, give its time",
-			at.value, time_text(out->time_ms / 1000, text));
-		a->warn();
-	}
-	return r;
+	if (r != 0 || c.n == 0)
+		return r != 0 ? r : refuse(t, a, at);
+	return choose(&c, a, at,
+		      "the store has had this position more than once", out);
 }
 
 int timeline_find(const struct timeline *t, struct archive *a, struct moment at,

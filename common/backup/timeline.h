@@ -3,9 +3,9 @@
  *
  * A period is a base and the unbroken sequence of changes after it. Every
  * second and position of a period can be restored, and no other. If a store or
- * its clock went back, several files claim the same one. The first counts, so a
- * later backup never changes a result.
- * Functions need archive_list(), and return 0 or KV_E... with err_text().
+ * its clock went back, several files claim the same one. That moment is
+ * ambiguous, and the user chooses. Functions need archive_list(), and return 0
+ * or KV_E... with err_text().
  */
 #ifndef BACKUP_TIMELINE_H
 #define BACKUP_TIMELINE_H
@@ -71,7 +71,7 @@ struct point {
 };
 
 /* KV_EDATA: no period has the moment. KV_EDAMAGED: a file that may have it is
- * missing or damaged. */
+ * missing or damaged. KV_EUSAGE: it is ambiguous without a->choice. */
 MUST_CHECK int timeline_find(const struct timeline *t, struct archive *a,
 			     struct moment at, struct point *out);
 

@@ -22,17 +22,27 @@ void dump_write_header(struct buf *out, struct dump_sum *sum,
 	bool is_whole = key_range_is_all(&h->range);
 	size_t from = out->len;
 
-	if (is_whole && h->floor <= FLOOR_DEFAULT) {
+	if (is_whole && !h->has_delays && h->floor <= FLOOR_DEFAULT) {
 		buf_append_str(out, DUMP_FIRST_LINE);
 	} else {
 		buf_printf(out, "%s%" PRIu64 "\"",
-			   is_whole ? BEFORE_FLOOR(2) : BEFORE_FLOOR(3),
+			   h->has_delays ? BEFORE_FLOOR(4)
+			   : is_whole	 ? BEFORE_FLOOR(2)
+					 : BEFORE_FLOOR(3),
 			   MAX(h->floor, FLOOR_DEFAULT));
 		json_range_write(out, &h->range);
 		buf_append_str(out, "}\n");
 	}
 	if (!buf_failed(out))
 		dump_sum_add(sum, slice_of(out->data + from, out->len - from));
+}
+
+void dump_write_due(struct buf *out, uint64_t due_ms)
+{
+	if (due_ms == 0 || buf_failed(out))
+		return;
+	out->len -= strlen("}\n");
+	buf_printf(out, ",\"due_ms\":%" PRIu64 "}\n", due_ms);
 }
 
 /* `text` follows the opening quote. */
@@ -60,7 +70,8 @@ int dump_read_header(struct arena *a, struct slice line, struct dump_header *h)
 		return err_set(KV_EDATA,
 			       "the dump is truncated in its first line");
 	if (!slice_has_prefix(line, slice_str(BEFORE_FLOOR(2))) &&
-	    !slice_has_prefix(line, slice_str(BEFORE_FLOOR(3))))
+	    !slice_has_prefix(line, slice_str(BEFORE_FLOOR(3))) &&
+	    !slice_has_prefix(line, slice_str(BEFORE_FLOOR(4))))
 		return err_set(KV_EDATA, "unsupported dump version");
 	if (!read_floor(slice_of(line.data + before, line.len - before),
 			&h->floor))

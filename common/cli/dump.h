@@ -20,6 +20,8 @@
  *
  *	{"kv_dump":3,"floor":"1000000000000","prefix":"web:"}
  *
+ * Version 4 is written only if jobs are delayed. Their records have "due_ms".
+ *
  * kv-set accepts empty input, but refuses a truncated dump. So a program writes
  * DUMP_BEGIN before any work during which it could be killed, and a first line
  * even after a usage error.
@@ -38,6 +40,7 @@
 struct dump_header {
 	uint64_t floor;
 	struct key_range range;
+	bool has_delays; /* only for writing */
 };
 
 /* Reads the first line, with its newline. The range lives as long as the line
@@ -56,6 +59,10 @@ void dump_sum_add(struct dump_sum *sum, struct slice lines);
 /* Appends the first line, and adds it. */
 void dump_write_header(struct buf *out, struct dump_sum *sum,
 		       const struct dump_header *h);
+
+/* Makes the string record that `out` ends with a delayed job, unless `due_ms`
+ * is 0. */
+void dump_write_due(struct buf *out, uint64_t due_ms);
 
 /* Appends the last line, for what was added. */
 void dump_write_end(struct buf *out, struct dump_sum *sum);

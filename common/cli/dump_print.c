@@ -3,10 +3,12 @@
  *
  * The floor is in the first line, but must be read after the scan has taken its
  * snapshot, or it could miss a generated key among the records. So each page is
- * buffered, and the floor is requested after the first.
+ * buffered, and the floor is requested after the first. So are the delays of
+ * jobs, which are then inserted into that page.
  */
 #include "base/err.h"
 #include "cli/commands_write.h"
+#include "cli/delays.h"
 #include "cli/dump.h"
 #include "cli/print.h"
 #include "client/client.h"
@@ -21,22 +23,67 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+struct dumped_string {
+	size_t end; /* of its line */
+	size_t key_len;
+};
+
 struct dump {
 	struct printer *p;
 	struct dump_sum *sum;
 	struct dump_header header;
 	struct buf page;
-	bool begun; /* the first line is printed */
+	struct delays delays;
+	struct buf strings; /* of the first page: struct dumped_string, key */
+	bool begun;	    /* the first line is printed */
 	bool floor_damaged;
 };
 
 static int add_record(void *arg, const struct item *item)
 {
 	struct dump *d = arg;
+	int r = record_write(&d->page, RECORD_DUMP, item, false);
+	const struct dumped_string string = {d->page.len, item->key.len};
 
 	if (item_is_last(item))
 		print_count_record(d->p);
-	return record_write(&d->page, RECORD_DUMP, item, false);
+	if (r != 0 || item->part)
+		return r;
+	if (d->begun) {
+		dump_write_due(&d->page, delays_find(&d->delays, item->key, 0));
+	} else {
+		buf_append(&d->strings, &string, sizeof(string));
+		buf_append_slice(&d->strings, item->key);
+	}
+	return 0;
+}
+
+static int add_delays(struct dump *d)
+{
+	struct dumped_string string;
+	struct buf page = {0};
+	size_t done = 0;
+	int r = delays_read(&d->delays, d->p->db, &d->header.range);
+
+	d->header.has_delays = d->delays.list.len != 0;
+	if (r != 0 || !d->header.has_delays || d->strings.len == 0)
+		return r;
+	if (buf_failed(&d->strings) || buf_failed(&d->page))
+		return err_no_memory("a dump");
+	for (size_t at = 0; at < d->strings.len; at += string.key_len) {
+		memcpy(&string, d->strings.data + at, sizeof(string));
+		at += sizeof(string);
+		buf_append(&page, d->page.data + done, string.end - done);
+		dump_write_due(&page, delays_find(&d->delays,
+						  slice_of(d->strings.data + at,
+							   string.key_len),
+						  0));
+		done = string.end;
+	}
+	buf_append(&page, d->page.data + done, d->page.len - done);
+	buf_release(&d->page);
+	d->page = page;
+	return 0;
 }
 
 static int print_first_line(struct dump *d)
@@ -51,6 +98,9 @@ static int print_first_line(struct dump *d)
 	if (r != 0 && !d->floor_damaged && reply.code != KV_EDATA)
 		return r;
 	d->header.floor = r == 0 ? reply.count : FLOOR_DEFAULT;
+	r = add_delays(d);
+	if (r != 0)
+		return r;
 	dump_write_header(&d->p->out.buf, d->sum, &d->header);
 	d->begun = true;
 	return 0;
@@ -105,6 +155,8 @@ int print_dump(struct printer *p, const struct range *range)
 	if (!d.begun)
 		buf_append_str(&p->out.buf, DUMP_FIRST_LINE);
 	buf_release(&d.page);
+	buf_release(&d.strings);
+	delays_release(&d.delays);
 	dump_sum_free(d.sum);
 	return r;
 }

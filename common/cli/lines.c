@@ -13,9 +13,6 @@
 /* A key and a value, each byte escaped. */
 #define LINE_MAX_BYTES (4 * ((size_t)KV_KEY_MAX + KV_VALUE_MAX) + 1024)
 
-#define INVALID_ESCAPE \
-	"invalid escape: write a backslash as \\\\, or use --null"
-
 /* ---- escapes that were not meant ---- */
 
 static bool is_octal(char c)
@@ -110,17 +107,21 @@ int lines_fail(const struct lines *l, int code, const char *what)
 
 static int unescape(struct lines *l, struct slice *line)
 {
-	bool has_raw = l->flags & LINES_OFFERS_RAW;
-	bool is_odd = has_raw && line_find_unescaped(*line) != NULL;
+	bool is_unstated = l->flags & LINES_UNSTATED;
+	bool is_odd = is_unstated && line_find_unescaped(*line) != NULL;
 	size_t len = line->len;
 
-	if (!record_unescape(text_writable(line->data), &line->len))
+	if (!is_odd && !record_unescape(text_writable(line->data), &line->len))
 		return lines_fail(l, KV_EDATA,
-				  has_raw ? INVALID_ESCAPE " or --raw"
-					  : INVALID_ESCAPE);
-	if (has_raw && l->spoilt == 0 && line->len != len &&
-	    (is_odd || line_is_broken_json(*line)))
-		l->spoilt = l->number;
+				  "invalid escape: write a backslash as \\\\, "
+				  "or use --null");
+	if (is_odd ||
+	    (is_unstated && line->len != len && line_is_broken_json(*line)))
+		return lines_fail(
+			l, KV_EDATA,
+			"its backslashes may not be escapes: use --raw "
+			"to take them literally, or --escapes to "
+			"decode them");
 	return 0;
 }
 

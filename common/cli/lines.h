@@ -16,15 +16,15 @@ enum lines_flag {
 	/* For a list that changes the store: refuse a NUL in a line, and a last
 	 * item without its NUL. Skip the byte order marks of joined files. */
 	LINES_STRICT = 4,
-	LINES_RAW = 8,	       /* lines have no escapes */
-	LINES_OFFERS_RAW = 16, /* the program has --raw; sets lines.spoilt */
+	LINES_RAW = 8, /* lines have no escapes */
+	/* Refuse escapes that seem unintended, and name --raw and --escapes. */
+	LINES_UNSTATED = 16,
 };
 
 struct lines {
 	struct text_input in;
 	unsigned flags;
 	uint64_t number; /* of the last line or item */
-	uint64_t spoilt; /* the first whose escapes seem unintended; or 0 */
 };
 
 /* `fd` stays the caller's; `name` is for messages. */

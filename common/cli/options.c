@@ -8,6 +8,7 @@
 #include "cli/program.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <getopt.h>
 #include <inttypes.h>
 
@@ -97,7 +98,7 @@ void options_add_client(struct options *o, struct kv_options *where,
 			 "$KV_DIR, then 127.0.0.1:65432)"},
 		{"timeout", 't', "SECONDS", "wait this long for each reply (5)",
 		 .small = &where->timeout_ms, .unit = OPTION_SECONDS, .min = 1,
-		 .abbreviation = o->t_is_timeout},
+		 .repeats = true, .abbreviation = o->t_is_timeout},
 		{0},
 	};
 
@@ -260,8 +261,8 @@ static int store_rest(struct options *o, char *arg, char ***rest)
 	return 0;
 }
 
-static void warn_if_replaced(struct option_entry *e, const char *arg,
-			     const char *second)
+static int check_repetition(struct option_entry *e, const char *arg,
+			    const char *second)
 {
 	const char *was = e->last[0], *was_second = e->last[1];
 
@@ -269,15 +270,40 @@ static void warn_if_replaced(struct option_entry *e, const char *arg,
 	e->last[1] = second;
 	if (was == NULL ||
 	    (strcmp(was, arg) == 0 && strcmp(was_second, second) == 0))
-		return;
-	if (e->row.secret && strchr(was, '@') != NULL)
-		was = strrchr(was, '@');
-	err_set(0,
-		"warning: ignoring --%s '%s%s%s': only the last --%s is used",
-		e->row.name, was, e->row.second != NULL ? "' '" : "",
-		was_second, e->row.name);
-	program_complain();
-	err_set(0, "%s", "");
+		return 0;
+	return err_set(KV_EUSAGE,
+		       "--%s was given twice, with different values: give it "
+		       "once",
+		       e->row.name);
+}
+
+static bool is_long_option(const struct options *o, const char *word)
+{
+	for (const struct option_entry *e = o->entries; e < o->entries + o->n;
+	     e++)
+		if (e->row.name != NULL && strncmp(word, "--", 2) == 0 &&
+		    strcmp(word + 2, e->row.name) == 0)
+			return true;
+	return false;
+}
+
+/* An unquoted variable that is empty makes the next option an argument. */
+static int check_argument(const struct options *o, const struct option_row *row,
+			  const char *arg)
+{
+	if (arg == o->argv[optind - 1] && !row->repeats &&
+	    is_long_option(o, arg))
+		return err_set(KV_EUSAGE,
+			       "--%s requires an argument before %s; if that "
+			       "is the argument, write --%s=%s",
+			       row->name, arg, row->name, arg);
+	if (strcmp(arg, "-") == 0 && !row->reads_input &&
+	    (strcmp(row->arg, "FILE") == 0 || strcmp(row->arg, "DIR") == 0))
+		return err_set(KV_EUSAGE,
+			       "--%s cannot be standard input or output; write "
+			       "./- for that name",
+			       row->name);
+	return 0;
 }
 
 static bool next_is_duration(const struct options *o)
@@ -304,8 +330,11 @@ static int apply(struct options *o, struct option_entry *e, char *arg)
 		*row->given = true;
 	if (arg == NULL)
 		return row->take != NULL ? row->take(e->context, NULL) : 0;
-	if (row->selects)
-		warn_if_replaced(e, arg, second);
+	r = check_argument(o, row, arg);
+	if (r == 0 && !row->repeats && (row->selects || !o->overrides))
+		r = check_repetition(e, arg, second);
+	if (r != 0)
+		return r;
 	if (row->text != NULL)
 		*row->text = arg;
 	if (row->slice != NULL)
@@ -348,12 +377,30 @@ static bool abbreviates(const char *word, const struct option_row *row)
 	       strncmp(word + 2, row->name, len - 2) == 0;
 }
 
-bool options_recognize(const struct options *o, const char *word)
+int options_check_operand(const struct options *o, const char *word,
+			  const char *first)
 {
-	for (size_t i = 0; i < o->n; i++)
-		if (abbreviates(word, &o->entries[i].row))
-			return true;
-	return false;
+	for (size_t i = 0; !o->has_dashes && i < o->n; i++) {
+		const struct option_row *row = &o->entries[i].row;
+
+		if (abbreviates(word, row) ||
+		    (isalpha((unsigned char)row->letter) && word[0] == '-' &&
+		     word[1] == row->letter && word[2] == '\0'))
+			return err_set(
+				KV_EUSAGE,
+				"'%s' is an option: move it before %s, or "
+				"write -- before %s to use it as a value",
+				word, first, first);
+	}
+	return 0;
+}
+
+int options_check_dash(const struct options *o, const char *word)
+{
+	if (o->has_dashes || strcmp(word, "-") != 0)
+		return 0;
+	return err_set(KV_EUSAGE, "'-' cannot be standard input here; write "
+				  "'-- -' to use it as a name");
 }
 
 static int refuse_long_option(const struct options *o, const char *word)
@@ -520,6 +567,10 @@ int options_apply(struct options *o, int argc, char **argv)
 	o->has_dashes = optind > 1 && strcmp(argv[optind - 1], "--") == 0;
 	while (r == 0 && o->operand != NULL && optind < o->argc)
 		r = o->operand(o->entries[0].context, options_next_word(o));
+	for (int i = optind; r == 0 && !o->reads_input && i < o->argc &&
+			     (i == optind || !o->stops);
+	     i++)
+		r = options_check_dash(o, argv[i]);
 	if (r != 0)
 		return r >= FINISHED ? r - FINISHED : options_fail(o, r);
 	o->operands = argv + optind;

@@ -49,8 +49,9 @@ struct option_row {
 	enum option_unit unit;
 	int64_t min, max; /* of a number; a `max` of 0 is INT64_MAX */
 	bool optional; /* the next word is its argument if it is a duration */
-	bool selects;  /* data: warn if a value is replaced */
-	bool secret;   /* the value may have a password before an '@' */
+	bool repeats;  /* it may be given again, with another argument */
+	bool selects;  /* data: not even under options.overrides */
+	bool reads_input; /* its FILE may be "-" */
 	/* A release accepted abbreviations of at least this length, which newer
 	 * options would make ambiguous. */
 	unsigned char abbreviation;
@@ -65,6 +66,8 @@ struct options {
 	const char *command; /* the subcommand, or NULL */
 	bool has_command;    /* argv[1] is that, and is skipped */
 	bool stops;	     /* the first operand ends the options */
+	bool overrides;	     /* a repeated option replaces the earlier one */
+	bool reads_input;    /* an operand may be "-" */
 	bool t_is_timeout;   /* a release took --t for --timeout */
 	/* Takes operands as they come, with the context of the first row. */
 	int (*operand)(void *context, char *word);
@@ -119,7 +122,12 @@ static inline void options_parse(struct options *o, int argc, char **argv)
  */
 char *options_next_word(struct options *o);
 
-/* Whether the word is a long option, or an abbreviation of any. */
-bool options_recognize(const struct options *o, const char *word);
+/* KV_EUSAGE if a value that follows the operand `first` is one of the options,
+ * unless "--" came before. */
+int options_check_operand(const struct options *o, const char *word,
+			  const char *first);
+
+/* Likewise if a word that cannot mean standard input is "-". */
+int options_check_dash(const struct options *o, const char *word);
 
 #endif

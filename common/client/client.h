@@ -23,6 +23,9 @@ int client_ask(kv *db, const struct request *req, struct reply *reply);
  * req->wants_parts only once it has, since older releases refuse that. */
 int client_ask_any_type(kv *db, struct request *req, struct reply *reply);
 
+/* *has becomes false for a masterless cluster. Errors as client_ask(). */
+int client_has_queues(kv *db, bool *has);
+
 /* Gets a key as a copy in `memory`, with its expiry time as it is stored. It
  * need not be found. KV_EDAMAGED; KV_EDATA: it holds a collection. */
 struct arena;

@@ -346,6 +346,22 @@ int client_ask(kv *db, const struct request *req, struct reply *reply)
 	return r;
 }
 
+int client_has_queues(kv *db, bool *has)
+{
+	struct reply reply = {0};
+	int r = client_is_embedded(db)
+			? 0
+			: client_ask(db, &(struct request){.op = OP_INFO},
+				     &reply);
+
+	*has = true;
+	for (size_t i = 0; r == 0 && i < reply.ninfo; i++)
+		if (strcmp(reply.info[i].name, "mode") == 0)
+			*has = !slice_eq(reply.info[i].text,
+					 slice_str("masterless"));
+	return r == KV_EPERM ? 0 : r;
+}
+
 int client_fence(kv *db)
 {
 	const char *name = getenv("KV_LOCK"), *token = getenv("KV_LOCK_TOKEN");

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "client/client.h"
 #include "ops/ops.h"
+#include "txn/name.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
@@ -62,6 +63,10 @@ static int keep_job(struct client_queue *q, const struct reply *reply)
 
 	if (reply->nitems == 0)
 		return err_set(KV_ENOTFOUND, "no job is available");
+	if (!slice_has_prefix(item->key, q->prefix) ||
+	    (!q->nested && !name_has_job(q->prefix, item->key)))
+		return lock_refuse_old_server(
+			"leave other keys with this prefix alone");
 	buf_clear(&q->key);
 	buf_clear(&q->value);
 	buf_append_slice(&q->key, item->key);
@@ -97,9 +102,12 @@ static int ask(kv *db, struct client_lock *lock, uint64_t wait_ms)
 		req.range.prefix = q->prefix;
 		req.job.tries = q->limit;
 		req.job.dead = q->dead;
+		req.job.nested = q->nested;
 		change.condition = q->endless ? KV_ALWAYS : KV_IF_PRESENT;
 	}
 	r = client_ask(db, &req, &reply);
+	if (r == KV_EDATA && req.job.nested)
+		r = lock_refuse_old_server("use --nested");
 	if (r == KV_EDATA && req.job.tries != 0)
 		r = lock_refuse_old_server("limit the tries of a job");
 	if (r == 0 && q != NULL)
@@ -247,8 +255,10 @@ static int unlock(kv *db, const struct client_lock *lock, struct release *how)
 	int r;
 
 	how->change.value = lock->holder;
-	if (how->change.key.len == 0)
+	if (how->change.key.len == 0) {
 		req.range.prefix = lock->queue->prefix;
+		req.job.nested = lock->queue->nested;
+	}
 	r = client_ask(db, &req, &reply);
 	if (r == KV_EDATA && req.job.tries != 0)
 		return err_set(r, "the server is too old to give up on a job "

@@ -14,6 +14,7 @@
 /* Keys that begin with the prefix, each of which is a job. */
 struct client_queue {
 	struct slice prefix;
+	bool nested;	   /* see job_options.nested */
 	bool endless;	   /* no job is no end: others will come */
 	uint32_t limit;	   /* after this many failures; 0: never, */
 	struct slice dead; /* a job moves to this prefix */

@@ -436,10 +436,14 @@ static const char *socket_path(const char *address)
 
 int open_tell_others(const struct kv_options *o)
 {
+	static const struct kv_options inherited;
 	const char *address, *dir;
 	char *text;
 	int r = 0;
 
+	if (from_environment("KV_ADDR") != NULL ||
+	    from_environment("KV_DIR") != NULL)
+		o = &inherited;
 	if (autostart_is_used() && setenv(AUTOSTART_VARIABLE, "1", 1) != 0)
 		return err_sys(errno, "cannot set " AUTOSTART_VARIABLE);
 	if (named_place(o, &address, &dir) != 0 || address == default_address)
@@ -457,38 +461,4 @@ int open_tell_others(const struct kv_options *o)
 			    "cannot set KV_ADDR or KV_DIR for the command");
 	free(text);
 	return r;
-}
-
-/* Of the directory, or of the one in which the server's socket is. */
-static bool stat_store(const char *address, const char *dir, struct stat *st)
-{
-	char path[PATH_MAX];
-
-	if (dir != NULL)
-		return stat(dir, st) == 0;
-	if (socket_path(address) == NULL)
-		return false;
-	snprintf(path, sizeof(path), "%s", socket_path(address));
-	return stat(strcmp(basename(path), STORE_SOCKET) == 0 ? dirname(path)
-							      : path,
-		    st) == 0;
-}
-
-const char *open_overridden_variable(const struct kv_options *o)
-{
-	const char *address = from_environment("KV_ADDR");
-	const char *dir = from_environment("KV_DIR");
-	struct stat ours, theirs;
-
-	if ((o->address == NULL && o->dir == NULL) ||
-	    (address == NULL && dir == NULL))
-		return NULL;
-	if (o->address != NULL && address != NULL &&
-	    strcmp(o->address, address) == 0)
-		return NULL;
-	if (stat_store(o->address, o->dir, &ours) &&
-	    stat_store(address, dir, &theirs) && ours.st_dev == theirs.st_dev &&
-	    ours.st_ino == theirs.st_ino)
-		return NULL;
-	return dir != NULL ? "KV_DIR" : "KV_ADDR";
 }

@@ -47,12 +47,9 @@ bool open_has_servers(const struct kv_options *o);
  * KV_ETOOBIG as soon as a server would refuse it. */
 int open_admit_item(const struct kv_options *o, size_t before);
 
-/* Has the programs that this one starts ask the same server: says in their
- * environment what *o names. KV_ENOMEM. */
+/* Sets KV_DIR or KV_ADDR, for the programs that this one starts, to the store
+ * that *o names. One that is already set is only made absolute. KV_ENOMEM. */
 int open_tell_others(const struct kv_options *o);
-
-/* "KV_DIR" or "KV_ADDR", if it is set and may name another store than *o. */
-const char *open_overridden_variable(const struct kv_options *o);
 
 /* The timeout of one call, the default applied. */
 unsigned open_timeout_ms(const struct kv_options *o);

@@ -16,14 +16,14 @@ static enum wait_kind kind_of(const struct request *req)
 {
 	return req->op == OP_TAKE || (req->op == OP_UNLOCK &&
 				      req->range.prefix.len != 0)
-		       ? WAIT_PREFIX
+		       ? wait_kind_of_queue(req)
 		       : WAIT_KEY;
 }
 
 static struct slice key_of(const struct request *req)
 {
-	return kind_of(req) == WAIT_PREFIX ? req->range.prefix
-					   : req->changes[0].key;
+	return kind_of(req) != WAIT_KEY ? req->range.prefix
+					: req->changes[0].key;
 }
 
 struct wait_queue *lock_wait_queue(const struct waiters *t,

@@ -35,7 +35,7 @@
 #include "coord/waiters.h"
 
 #define LOCKS_REFUSED_MAX 1024u
-#define LOCKS_PUSH_MAX 256u
+#define LOCKS_PUSH_MAX DUE_JOBS_MAX
 
 struct locks {
 	/* Carries a request out on the store, at once. */

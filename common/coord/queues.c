@@ -43,12 +43,13 @@ static bool mark_own(struct locks *l, struct job_cursor *c,
 }
 
 /* The queue's cursor, or NULL. It is created if `wanted`. */
-static struct job_cursor *cursor_of(struct locks *l, struct slice prefix,
+static struct job_cursor *cursor_of(struct locks *l, const struct request *req,
 				    uint64_t now, bool wanted)
 {
+	enum wait_kind kind = wait_kind_of_queue(req);
 	struct wait_queue *q =
-		wanted ? waiters_get(&l->waiters, WAIT_PREFIX, prefix)
-		       : waiters_find(&l->waiters, WAIT_PREFIX, prefix);
+		wanted ? waiters_get(&l->waiters, kind, req->range.prefix)
+		       : waiters_find(&l->waiters, kind, req->range.prefix);
 
 	if (q != NULL && q->cursor == NULL && wanted)
 		q->cursor = job_cursor_new();
@@ -64,7 +65,7 @@ static bool search_step(struct locks *l, uint64_t now,
 			const struct request *req, struct buf *from,
 			struct reply *reply)
 {
-	struct job_cursor *c = cursor_of(l, req->range.prefix, now, false);
+	struct job_cursor *c = cursor_of(l, req, now, false);
 	struct request part = *req;
 	bool more, spent, lenient;
 
@@ -88,7 +89,7 @@ static bool search_step(struct locks *l, uint64_t now,
 		locks_note_wait(l, reply->cursor, now, &reply->job);
 	more = reply->code != 0 && reply->count == part.range.limit;
 	if (c == NULL && reply->count >= CURSOR_FROM)
-		c = cursor_of(l, req->range.prefix, now, true);
+		c = cursor_of(l, req, now, true);
 	if (c != NULL && lenient && c->rewind_ms == 0)
 		c->rewind_ms = now + CURSOR_KEEP_MS;
 	if (c != NULL)
@@ -102,7 +103,7 @@ static bool search_step(struct locks *l, uint64_t now,
 static bool search(struct locks *l, uint64_t now, const struct request *req,
 		   struct reply *reply)
 {
-	struct job_cursor *c = cursor_of(l, req->range.prefix, now, false);
+	struct job_cursor *c = cursor_of(l, req, now, false);
 	/* A step for each of the holder's own jobs, and one that advances. */
 	size_t needed = c != NULL ? (OWN_MAX + 1) * (RUN_COST + 1) : 1;
 	bool done = false;
@@ -195,8 +196,7 @@ void queue_take(struct locks *l, uint64_t now, const struct request *req,
 		fn(arg, req, &reply);
 	else if (searching)
 		waiters_wake_queue(&l->waiters,
-				   waiters_find(&l->waiters, WAIT_PREFIX,
-						req->range.prefix));
+				   lock_wait_queue(&l->waiters, req));
 }
 
 /* The jobs of one push. */
@@ -210,13 +210,23 @@ struct delayed_jobs {
 	char bytes[];
 };
 
+static void note_restored(struct locks *l, uint64_t now,
+			  const struct request *req, struct job_outcome job)
+{
+	for (size_t i = 0; i < req->nchanges; i++) {
+		job.wait_ms = op_delay_left_ms(&req->changes[i], job.wall_ms);
+		locks_note_wait(l, req->changes[i].key, now, &job);
+	}
+}
+
 void locks_note_push(struct locks *l, const struct request *req,
 		     const struct reply *reply)
 {
 	struct delayed_jobs *d;
 
-	if (!request_is_delayed(req) || reply->code != 0 ||
-	    reply->job.wait_ms == 0 /* a repeat */ || l->closed)
+	if (!request_is_delayed(req) || request_restores_jobs(req) ||
+	    reply->code != 0 || reply->job.wait_ms == 0 /* a repeat */ ||
+	    l->closed)
 		return;
 	d = malloc(sizeof(*d) + reply->made.len);
 	if (d == NULL) {
@@ -290,6 +300,13 @@ void queue_push_delayed(struct locks *l, uint64_t now,
 	struct reply reply;
 	struct buf from;
 
+	if (request_restores_jobs(req)) {
+		locks_execute(l, req, &reply);
+		if (reply.code == 0 && reply.job.wait_ms != 0 && !l->closed)
+			note_restored(l, now, req, reply.job);
+		fn(arg, req, &reply);
+		return;
+	}
 	buf_init(&from);
 	if (req->rights == NULL ||
 	    rights_cover(req->rights, RIGHT_WRITE, &peek.range))

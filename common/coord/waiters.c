@@ -3,6 +3,8 @@
  */
 #include "coord/waiters.h"
 
+#include "txn/name.h"
+
 #include "btree/index.h"
 
 #include <assert.h>
@@ -156,25 +158,24 @@ static void wake(struct waiters *t, struct wait_queue *q,
 
 /* A shorter prefix of the key in the tree is also a prefix of the key's
  * predecessor there. So each step shortens the key to what the two share. */
-void waiters_wake(struct waiters *t, struct slice key)
+static void wake_prefixes(struct waiters *t, enum wait_kind kind,
+			  struct slice changed, const struct wait_queue *mark)
 {
-	const struct wait_queue *mark = TAILQ_LAST(&t->woken, wait_queues);
-	const struct slice changed = key;
-	struct wait_queue *exact = waiters_find(t, WAIT_KEY, key);
+	struct slice key = changed;
 	struct index_cursor before;
 
-	if (exact != NULL)
-		exact->changes++;
-	wake(t, exact, mark);
-	while (key.len != 0 && t->by_key[WAIT_PREFIX] != NULL) {
-		struct wait_queue *q = waiters_find(t, WAIT_PREFIX, key);
+	while (key.len != 0 && t->by_key[kind] != NULL) {
+		struct wait_queue *q = waiters_find(t, kind, key);
 		struct slice other;
 		size_t n = 0;
 
-		if (q != NULL && q->cursor != NULL)
-			job_cursor_mark(q->cursor, changed);
-		wake(t, q, mark);
-		index_seek_before(t->by_key[WAIT_PREFIX], key, &before);
+		if (q != NULL &&
+		    (kind == WAIT_PREFIX || name_has_job(key, changed))) {
+			if (q->cursor != NULL)
+				job_cursor_mark(q->cursor, changed);
+			wake(t, q, mark);
+		}
+		index_seek_before(t->by_key[kind], key, &before);
 		if (!before.valid)
 			break;
 		other = queue_at(index_cursor_location(&before))->key;
@@ -182,6 +183,18 @@ void waiters_wake(struct waiters *t, struct slice key)
 			n++;
 		key.len = n;
 	}
+}
+
+void waiters_wake(struct waiters *t, struct slice key)
+{
+	const struct wait_queue *mark = TAILQ_LAST(&t->woken, wait_queues);
+	struct wait_queue *exact = waiters_find(t, WAIT_KEY, key);
+
+	if (exact != NULL)
+		exact->changes++;
+	wake(t, exact, mark);
+	wake_prefixes(t, WAIT_PREFIX, key, mark);
+	wake_prefixes(t, WAIT_JOBS, key, mark);
 }
 
 void waiters_wake_queue(struct waiters *t, struct wait_queue *q)

@@ -13,7 +13,14 @@
 #include "coord/job_cursor.h"
 #include "exec/task.h"
 
-enum wait_kind { WAIT_KEY, WAIT_PREFIX, WAIT_KINDS };
+/* WAIT_JOBS is for the keys with the prefix that name_has_job() accepts. */
+enum wait_kind { WAIT_KEY, WAIT_PREFIX, WAIT_JOBS, WAIT_KINDS };
+
+/* For a take. */
+static inline enum wait_kind wait_kind_of_queue(const struct request *req)
+{
+	return req->job.nested ? WAIT_PREFIX : WAIT_JOBS;
+}
 
 struct waiter {
 	/* Without task.fn it has been answered, and only keeps its place. */

@@ -331,6 +331,31 @@ static void leave(const struct place *at)
 		close(at->dir);
 }
 
+/* The mode to create a file with: what the directory allows to everybody. The
+ * umask then shows in the result. */
+static mode_t first_mode(int dir)
+{
+	struct stat in;
+	mode_t all = dir != AT_FDCWD && fstat(dir, &in) == 0
+			     ? in.st_mode & in.st_mode >> 3 & S_IRWXO
+			     : 0;
+
+	return S_IRWXU | all << 3 | all;
+}
+
+/* What a new file gets in spite of the umask, because its directory was set up
+ * for sharing: with its group, or with all who may also read the file. */
+static mode_t shared_bits(mode_t dir, mode_t file)
+{
+	mode_t bits = 0;
+
+	if (dir & S_ISGID || dir >> 3 & ~dir & S_IRWXO)
+		bits |= S_IRWXG;
+	if ((dir & (S_IWOTH | S_ISVTX)) == S_IWOTH && file & S_IROTH)
+		bits |= S_IRWXG | S_IRWXO;
+	return bits;
+}
+
 /*
  * Gives a new file what it takes from its directory: see fs_lock(). Only root
  * can give a file to somebody else, and others can only choose a group that
@@ -352,7 +377,9 @@ static void inherit(int dir, int fd)
 		fits = st.st_gid == in.st_gid ||
 		       fchownat(fd, "", (uid_t)-1, in.st_gid, AT_EMPTY_PATH) ==
 			       0;
-	mode = S_IRUSR | S_IWUSR | (in.st_mode & 0777);
+	mode = S_IRUSR | S_IWUSR |
+	       (in.st_mode & 0777 &
+		(st.st_mode | shared_bits(in.st_mode, st.st_mode)));
 	if (!fits)
 		mode = (mode & ~(mode_t)S_IRWXG) | (mode & S_IRWXO) << 3;
 	if (!S_ISDIR(st.st_mode))
@@ -391,7 +418,7 @@ static int open_file(int dir, const char *name, int flags)
 	/* Without O_NONBLOCK a FIFO would wait for its other end. */
 	int fd = openat(dir, name,
 			flags | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
-			0600);
+			flags & O_CREAT ? first_mode(dir) & 0666 : 0);
 	int r;
 
 	if (fd < 0)
@@ -615,7 +642,7 @@ static int posix_mkdir(struct fs *fs, const char *path)
 	struct place at;
 	int r = find(fs, path, &at), fd;
 
-	if (r == 0 && mkdirat(at.dir, at.name, 0700) != 0)
+	if (r == 0 && mkdirat(at.dir, at.name, first_mode(at.dir)) != 0)
 		r = -errno;
 	fd = r == 0 ? open_dir(&at) : -1;
 	if (fd >= 0) {

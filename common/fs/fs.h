@@ -268,7 +268,8 @@ static inline bool fs_same(const struct fs_identity *a,
  * `dir` lead to the directory that was locked, also when it has got another
  * name or another one has taken its place. New files there take its owner, its
  * group and, for each of user, group and others, its right to read and write,
- * as far as the process may give them.
+ * as far as the process may give them. The umask applies, unless the directory
+ * was set up for sharing.
  *
  * DIR/lock is locked as well, because a network file system may know locks of
  * files only; deleting it unlocks nothing. The owner's text, shorter than

@@ -12,6 +12,7 @@
 #ifndef OPS_FLOOR_H
 #define OPS_FLOOR_H
 
+#include "txn/name.h"
 #include "txn/txn.h"
 #include "txn/typed.h"
 
@@ -28,9 +29,6 @@
 
 /* Leaves 7 * 10^12 serial numbers below 2^53, which a double holds exactly. */
 #define FLOOR_MAX UINT64_C(9000000000000000)
-
-/* The length of the serial number at the end of a generated key. */
-#define SERIAL_DIGITS 16u
 
 /* These keys are never deleted, so their absence reveals no write. */
 static inline bool key_is_floor(struct slice key)

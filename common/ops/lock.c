@@ -9,11 +9,11 @@
  * decides requests counts it (coord/locks.h), so that a renewal writes
  * nothing, except in Ceph (txn_renew()).
  *
- * A queue is the keys below a prefix, each of which is a job. A worker locks
- * the name of the first that is not locked. A job that failed or is delayed is
- * locked with nobody as the holder; job.h has its attempts. A take examines at
- * most range.limit jobs from range.from on, and reply.cursor is the last of
- * them; the coordinator knows where to look (coord/job_cursor.h).
+ * A queue is the keys below a prefix that txn/name.h takes for jobs. A worker
+ * locks the name of the first that is not locked. A job that failed or is
+ * delayed is locked with nobody as the holder; job.h has its attempts. A take
+ * examines at most range.limit jobs from range.from on, and reply.cursor is the
+ * last of them; the coordinator knows where to look (coord/job_cursor.h).
  *
  * Damage fails a request, so that a cluster can repair it first. If it lasts,
  * the coordinator repeats the request as job.lenient. Then a take passes jobs
@@ -26,6 +26,7 @@
 #include "ops/floor.h"
 #include "ops/job.h"
 #include "ops/ops.h"
+#include "txn/range.h"
 #include "txn/strings.h"
 
 #include <inttypes.h>
@@ -417,12 +418,15 @@ int op_unlock(struct txn *t, const struct request *req, struct reply *reply)
 
 struct choice {
 	struct txn *t;
+	const struct request *req;
 	struct slice holder;
 	struct slice job;  /* empty: none yet */
 	struct slice lock; /* of the last job that was examined */
 	uint64_t token;	   /* 0: it was free */
 	uint64_t passed, limit;
-	uint64_t unusable; /* among those passed: collections, damaged jobs */
+	uint64_t unusable; /* among those passed: other keys, damaged jobs */
+	struct slice
+		skip; /* a probe continues after the keys with this prefix */
 	bool lenient;
 	struct slice damaged; /* the lock's key of the first damaged job */
 	bool lock_is_damaged;
@@ -474,6 +478,11 @@ static bool pass_damaged(struct choice *c, bool lock_is_damaged)
 	return pass_unusable(c);
 }
 
+static bool is_foreign(const struct choice *c, struct slice key)
+{
+	return !c->req->job.nested && !name_has_job(c->req->range.prefix, key);
+}
+
 /* Whether to look further. */
 static bool choose(void *arg, struct slice job)
 {
@@ -481,7 +490,8 @@ static bool choose(void *arg, struct slice job)
 	struct txn *t = c->t;
 	struct item item;
 	int r = enter(t, job, &c->lock);
-	bool held = r == 0 && txn_get(t, c->lock, &item), mine;
+	bool foreign = is_foreign(c, job);
+	bool held = r == 0 && !foreign && txn_get(t, c->lock, &item), mine;
 
 	t->own = false;
 	if (r != 0)
@@ -494,7 +504,7 @@ static bool choose(void *arg, struct slice job)
 	       slice_eq(lock_read(item.value).holder, c->holder);
 	if (held && !mine && !is_renewed(t, &item))
 		return ++c->passed != c->limit;
-	if (is_collection(t))
+	if (foreign || is_collection(t))
 		return pass_unusable(c);
 	if (c->lenient && is_damaged(t))
 		return pass_damaged(c, false);
@@ -527,10 +537,36 @@ static bool probe(void *arg, struct slice job)
 {
 	struct choice *c = arg;
 
+	if (is_foreign(c, job)) {
+		c->skip = name_foreign_range(c->req->range.prefix, job);
+		if (c->skip.len != 0)
+			c->skip = txn_copy(c->t, c->skip);
+		return c->skip.len == 0;
+	}
 	if (c->lenient)
 		return choose(c, job) && !has_seen_job(c);
 	c->passed += !is_collection(c->t);
 	return !has_seen_job(c);
+}
+
+/* An idle worker repeats this, so it skips the jobs of nested queues. */
+static int probe_queue(struct choice *c)
+{
+	struct range rest = {.prefix = c->req->range.prefix};
+	struct buf from = {0};
+	int r;
+
+	for (;;) {
+		c->skip = slice_of(NULL, 0);
+		r = txn_scan(c->t, &rest, slice_of(NULL, 0), probe, c);
+		if (r != 0 || c->t->failed != 0 || !prefix_end(c->skip, &from))
+			break;
+		rest.from = txn_copy(c->t, buf_slice(&from));
+	}
+	if (buf_failed(&from))
+		r = txn_no_memory();
+	buf_release(&from);
+	return r != 0 ? r : c->t->failed;
 }
 
 /* A worker that is to empty the queue cannot; any other may go on waiting. */
@@ -556,16 +592,15 @@ static int refuse_damaged_job(const struct request *req, const struct choice *c,
 static int refuse_take(struct txn *t, const struct request *req,
 		       const struct choice *c, struct reply *reply)
 {
-	const struct range queue = {.prefix = req->range.prefix};
-	struct choice whole = {.t = t, .lenient = c->lenient};
+	struct choice whole = {.t = t, .req = req, .lenient = c->lenient};
 	bool any = has_seen_job(c) || (c->passed != 0 && c->passed == c->limit);
 	char text[KEY_TEXT_MAX];
 
 	if (!any && req->range.from.len != 0) {
-		int r = txn_scan(t, &queue, slice_of(NULL, 0), probe, &whole);
+		int r = probe_queue(&whole);
 
-		if (r != 0 || t->failed != 0)
-			return r != 0 ? r : t->failed;
+		if (r != 0)
+			return r;
 		c = &whole;
 		any = has_seen_job(c);
 	}
@@ -574,13 +609,14 @@ static int refuse_take(struct txn *t, const struct request *req,
 					   : 0;
 	return err_set(KV_ECONDITION,
 		       "all jobs with prefix '%s' are held or in retry backoff",
-		       key_text(queue.prefix, text));
+		       key_text(req->range.prefix, text));
 }
 
 int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 		  uint64_t delay_ms, struct reply *reply)
 {
 	struct slice *keys = txn_alloc(t, n * sizeof(*keys));
+	bool restores = delay_ms == DELAY_UNTIL_DUE;
 	char text[KEY_TEXT_MAX];
 	struct item lock;
 	int r = 0;
@@ -590,7 +626,8 @@ int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 	/* All reads come first, so that Ceph fetches the locks together. */
 	for (size_t i = 0; r == 0 && i < n; i++) {
 		r = enter(t, jobs[i].key, &keys[i]);
-		if (r == 0 && txn_get(t, keys[i], &lock))
+		if (r == 0 && txn_get(t, keys[i], &lock) &&
+		    (!restores || lock_read(lock.value).holder.len != 0))
 			r = err_set(
 				KV_ECONDITION,
 				"cannot delay the job: its key '%s' is locked",
@@ -601,10 +638,13 @@ int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 	if (r == 0)
 		r = job_states_create(t, jobs, n);
 	for (size_t i = 0; r == 0 && i < n; i++) {
-		r = write_lock(t, keys[i], slice_of(NULL, 0), delay_ms);
+		r = write_lock(t, keys[i], slice_of(NULL, 0),
+			       restores ? op_delay_left_ms(&jobs[i], txn_now(t))
+					: delay_ms);
 		(void)coroutine_spend(1);
 	}
 	reply->job.wait_ms = delay_ms;
+	reply->job.wall_ms = txn_now(t);
 	reply->job.has_state = true;
 	return r;
 }
@@ -646,6 +686,7 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 {
 	struct choice c = {
 		.t = t,
+		.req = req,
 		.holder = req->changes[0].value,
 		.limit = req->range.limit,
 		.lenient = req->job.lenient,

@@ -122,7 +122,16 @@ int op_unlock(struct txn *t, const struct request *req, struct reply *reply);
  * left, it fails, and reply.made is the first. */
 int op_take(struct txn *t, const struct request *req, struct reply *reply);
 int op_locks(struct txn *t, const struct request *req, struct reply *reply);
-/* Keeps jobs that this transaction has stored from being taken for so long. */
+
+/* What is left of a restored job's delay; never 0. */
+static inline uint64_t op_delay_left_ms(const struct change *job,
+					uint64_t now_ms)
+{
+	return job->due_ms > now_ms ? job->due_ms - now_ms : 1;
+}
+
+/* Keeps jobs that this transaction has stored from being taken for so long, or
+ * with DELAY_UNTIL_DUE until each is due. */
 int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 		  uint64_t delay_ms, struct reply *reply);
 

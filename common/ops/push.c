@@ -26,8 +26,6 @@
 #include <sys/param.h>
 
 #define AFTER_DIGITS ":"
-/* U+10FFFF replaces the tilde after a name that sorts higher. */
-#define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
 /* Each nested queue costs a seek. Beyond so many, a job counts as a name. */
 #define NESTED_MAX 64u
 /* Jobs in one push. A delayed one also has a lock and a state. */
@@ -62,19 +60,10 @@ static struct slice concat(struct txn *t, struct slice base, const char *suffix)
 	return slice_of(key, base.len + end.len);
 }
 
-static size_t trailing_digits(struct slice s)
-{
-	size_t n = 0;
-
-	while (n < s.len && isdigit((unsigned char)s.data[s.len - 1 - n]))
-		n++;
-	return n;
-}
-
 /* Whether it consists of serial numbers, or is empty. */
 static bool is_serials(struct slice s)
 {
-	return trailing_digits(s) == s.len && s.len % SERIAL_DIGITS == 0;
+	return name_trailing_digits(s) == s.len && s.len % SERIAL_DIGITS == 0;
 }
 
 /* What follows the prefix in the last key with from <= that, below the key `to`
@@ -114,7 +103,7 @@ static bool is_nested(struct slice prefix, struct slice name,
 {
 	struct slice queue = slice_of(name.data, name.len - SERIAL_DIGITS);
 
-	if (is_serials(name) || trailing_digits(name) < SERIAL_DIGITS ||
+	if (is_serials(name) || name_trailing_digits(name) < SERIAL_DIGITS ||
 	    name.data[0] == '~' ||
 	    slice_has_prefix(name, slice_str(LAST_CHARACTER)))
 		return false;
@@ -194,6 +183,18 @@ struct slice push_key(struct slice made, size_t i, size_t n, char *key)
 	return slice_of(key, len);
 }
 
+static int restore_jobs(struct txn *t, const struct request *req,
+			struct reply *reply)
+{
+	int r = txn_change(t, req->changes, req->nchanges);
+
+	reply->made = txn_copy(t, req->changes[0].key);
+	reply->count = req->nchanges;
+	return r != 0 ? r
+		      : op_delay_jobs(t, req->changes, req->nchanges,
+				      DELAY_UNTIL_DUE, reply);
+}
+
 int op_push(struct txn *t, const struct request *req, struct reply *reply)
 {
 	const struct change *c = req->changes;
@@ -203,6 +204,8 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 	char *keys;
 	int r;
 
+	if (request_restores_jobs(req))
+		return restore_jobs(t, req, reply);
 	if (req->rights != NULL &&
 	    !rights_cover(req->rights, RIGHT_WRITE, &range))
 		return rights_refuse_range(req->rights, RIGHT_WRITE, &range);

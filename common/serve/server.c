@@ -27,6 +27,7 @@
 #include "serve/metrics/metrics.h"
 #include "serve/node/node.h"
 #include "serve/on_demand.h"
+#include "serve/os/accounts.h"
 #include "serve/os/memory.h"
 #include "serve/os/supervisor.h"
 #include "serve/os/tcp_listeners.h"
@@ -87,7 +88,8 @@ struct server {
 	uv_signal_t on_term, on_int, on_hup;
 	struct users *users;	/* NULL: everybody may do everything */
 	struct tls_server *tls; /* NULL: connections are not encrypted */
-	bool has_handles;
+	struct accounts accounts;
+	bool has_accounts, has_handles;
 	bool resigns, stopping;
 	uint64_t handover_ms; /* when one was last under way; or 0 */
 	uint64_t complained_ms, complained_task_ms;
@@ -439,6 +441,7 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	resp_shared_set_capabilities(hub->parser->resp,
 				     server->coord->ops->capabilities);
 	hub->options.only_near = server->users == NULL && !o->allow_anyone;
+	hub->options.accounts = server->has_accounts ? &server->accounts : NULL;
 	hub->options.only_encrypted = !o->allow_plain;
 	hub->options.stall_ms = o->stall_ms ? o->stall_ms : STALL_MS;
 	hub->options.max_clients =
@@ -795,6 +798,16 @@ static void save_settings(struct server *server)
 	hub_leave(server->hub);
 }
 
+static void open_accounts(struct server *server)
+{
+	const struct server_options *o = &server->options;
+
+	server->has_accounts = o->users_file == NULL && !o->allow_anyone &&
+			       !o->allow_local && !o->no_port;
+	if (server->has_accounts)
+		accounts_init(&server->accounts, o->dir);
+}
+
 static int open_all(struct server *server)
 {
 	uint64_t began_ms = clock_monotonic_ms();
@@ -810,6 +823,8 @@ static int open_all(struct server *server)
 		r = read_certificate(server, &server->tls);
 	if (r == 0 && server->options.dir != NULL)
 		r = open_store(server);
+	if (r == 0)
+		open_accounts(server);
 	if (r == 0)
 		r = open_team(server);
 	if (r != 0)
@@ -962,6 +977,8 @@ int server_close(struct server *server)
 	search_free(server->store_options.secondary);
 	holders_close(&server->holders);
 	fs_unlock(server->fs);
+	if (server->has_accounts)
+		accounts_release(&server->accounts);
 	users_close(server->users);
 	tls_server_close(server->tls);
 	memory_budget_release(&server->memory);

@@ -37,9 +37,10 @@ struct server_options {
 	unsigned sentinel_port; /* 0: none */
 	bool no_port;		/* there is no TCP listener */
 	/* Who may do what: see users.h; read again on SIGHUP. NULL: everybody
-	 * everything, but only from this machine unless allow_anyone. */
+	 * everything, but only from this machine unless allow_anyone, and only
+	 * the accounts of os/accounts.h unless allow_local. */
 	const char *users_file;
-	bool allow_anyone;
+	bool allow_anyone, allow_local;
 	/* Files with the certificate and its key: see tls.h; read again on
 	 * SIGHUP. NULL: connections are not encrypted, and so come from this
 	 * machine only unless allow_plain. */

@@ -156,8 +156,17 @@ struct change {
 	/* Of CHANGE_SET in OP_BULK_SET: the value is a part of a collection,
 	 * see types/part.h. */
 	bool part;
-	uint64_t if_version;
+	union {
+		uint64_t if_version;
+		uint64_t due_ms; /* without a condition: see change_due_ms() */
+	};
 };
+
+/* When a job of a dump may be taken, by the wall clock; 0: it has no delay. */
+static inline uint64_t change_due_ms(const struct change *c)
+{
+	return c->condition == KV_ALWAYS ? c->due_ms : 0;
+}
 
 /* The bytes of its key, value and vector. */
 static inline size_t change_bytes(const struct change *c)
@@ -287,6 +296,7 @@ struct job_options {
 	enum job_action action;
 	enum job_end end; /* unlock */
 	uint8_t status;
+	bool nested; /* every key with the prefix is a job; see txn/name.h */
 	/* Set by the coordinator: */
 	bool stays;	 /* the move has failed: back off instead */
 	bool lenient;	 /* it met damage that does not heal; see ops/lock.c */
@@ -297,6 +307,7 @@ struct job_options {
 /* What a push, take or unlock has left of a job, for the coordinator. */
 struct job_outcome {
 	uint64_t wait_ms; /* it was locked without a holder for this long */
+	uint64_t wall_ms; /* when jobs were restored */
 	uint32_t attempts;
 	bool has_state;
 	bool moved; /* to its dead-letter key; with an error: that was tried */
@@ -399,6 +410,16 @@ static inline bool op_searches(enum op op)
 static inline bool op_may_wait(enum op op)
 {
 	return op == OP_LOCK || op == OP_TAKE;
+}
+
+/* As delay_ms of a push that restores jobs: each has its whole key, and its own
+ * due_ms. There are at most DUE_JOBS_MAX. */
+#define DELAY_UNTIL_DUE UINT64_MAX
+#define DUE_JOBS_MAX 256u
+
+static inline bool request_restores_jobs(const struct request *req)
+{
+	return req->op == OP_PUSH && req->delay_ms == DELAY_UNTIL_DUE;
 }
 
 static inline bool request_is_delayed(const struct request *req)

@@ -1,4 +1,5 @@
 # nested_queues.bats - queues whose prefixes begin with one another.
+# shellcheck disable=SC2016,SC2030,SC2031 # for its shells; each test has its own
 
 setup() {
 	load helper
@@ -65,4 +66,64 @@ jobs_stay_apart() {
 		assert_equal "$name $(kv-get -p "$queue" --values | grep -v nested | xargs)" "$name 1 2 3"
 		assert_equal "$(kv-get -p "${queue}zz:" --count) $(kv-get -p "${queue}7:" --count)" '1 1'
 	done
+}
+
+@test "a bare name leaves its neighbours alone" {
+	export KV_DIR=s
+	printf '%s\tkeep\n' jobs-config jobs:1 jobsite dead:jobs-old | kv-set --bulk
+	kv-queue add jobs2 keep
+	kv-set jobs7 numbered
+	kv-queue add jobs added
+	assert_equal "$(kv-queue list -v jobs | cut -f 6 | xargs)" 'numbered added'
+	run -1 kv-queue wait -n jobs
+	run -1 kv-queue work --tries 1 jobs false
+	assert_equal "$(kv-queue retry jobs | wc -l)" 2
+	run -0 kv-queue work --progress --arg jobs echo
+	assert_output --regexp $'^numbered\nadded\nkv-queue: 2 done, 0 failed, 0 left'
+	kv-queue wait -n jobs
+	run -1 kv-queue wait -n --nested jobs
+	assert_equal "$(kv-get -v -p '' | xargs)" 'keep keep keep keep keep'
+	assert_equal "$(kv-queue list --nested jobs | wc -l)" 4
+	assert_equal "$(kv-queue retry --nested jobs)" jobs-old
+}
+
+@test "a worker leaves nested jobs, unless it has --nested" {
+	export KV_DIR=s
+	seq 500 | kv-queue add --lines print:colour:
+	kv-queue add print: plain
+	kv-set print:user:17 named
+	assert_equal "$(kv-queue work --arg print: echo | xargs)" 'plain named'
+	run -1 kv-queue work print: false
+	assert_equal "$(kv-queue list print: | wc -l)" 500
+	kv-del -f -p print:colour:
+	kv-queue add print:colour: red
+	assert_equal "$(kv-queue work --nested print: cat)" red
+}
+
+@test "a worker waits for a delayed job that lies behind nested ones" {
+	export KV_DIR=s
+	seq 500 | kv-queue add --lines q:a:
+	kv-set q:b x
+	run -1 kv-queue work -n --backoff 1h q: false
+	run -1 kv-queue work -n q: true
+	assert_output --partial 'held or in retry backoff'
+}
+
+@test "workers with and without --nested wait side by side" {
+	load waits
+	start_server
+	mkfifo got
+	kv-queue work -w --arg q: sh -c 'echo "plain $1" >got' sh 3>&- &
+	servers+=("$!")
+	eventually has_waiters 1
+	kv-queue work -w --nested --arg q: sh -c 'echo "nested $1" >got' sh 3>&- &
+	nested=$!
+	eventually has_waiters 2
+	kv-queue add q:sub: a
+	assert_equal "$(await_fifo got)" 'nested a'
+	kill -URG "$nested"
+	ended 0 "$nested"
+	eventually has_waiters 1
+	kv-queue add q: b
+	assert_equal "$(await_fifo got)" 'plain b'
 }

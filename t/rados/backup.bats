@@ -301,3 +301,19 @@ churn() {
 	back_up
 	is_current
 }
+
+@test "delayed jobs stay delayed through dumps, archives and a restore" {
+	start_two
+	kv-queue add --delay 1h '{a}:' base
+	back_up
+	seq 3 | kv-queue add --lines --delay 1d '{b}:'
+	kv-queue add '{b}:' ready
+	back_up
+	is_current
+	kv-get --dump >dump
+	assert_equal "$(grep -c due_ms dump)" 4
+	kv-del -f --per-tag -p '{'
+	kv-set --bulk dump
+	assert_equal "$(kv-queue work -n '{b}:' cat)" ready
+	assert_equal "$(kv-queue list '{' | grep -c delayed)" 4
+}

@@ -10,7 +10,7 @@
 #include "backup/file/sorter.h"
 #include "store/feed.h"
 
-#define ARCHIVE_FORMAT 2u
+#define ARCHIVE_FORMAT 3u
 
 enum volume_kind {
 	VOLUME_BASE = 1,    /* all keys at position `to` */

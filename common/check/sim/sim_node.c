@@ -64,6 +64,7 @@ static int open_server(struct sim_node *n)
 		.locks_max = o->locks_max,
 	};
 	const struct server_options server = {
+		.allow_local = true, /* its sockets are not real */
 		.dir = SIM_DIR,
 		.max_memory = MEMORY_MAX,
 		.sync_mode = o->overlaps ? COMMITTER_OVERLAP : COMMITTER_THREAD,

@@ -12,8 +12,8 @@
 #include "cli/program.h"
 #include "cli/records.h"
 #include "client/client.h"
+#include "txn/name.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -42,7 +42,6 @@ struct reading {
 	size_t size, size_max; /* as execve(2) counts */
 	struct buf previous;   /* key: a collection may come in several parts */
 	unsigned refusals;
-	bool warned; /* about this prefix */
 };
 
 static void forget_variables(struct environment *e)
@@ -72,6 +71,19 @@ int environment_allow(struct environment *e, const char *name)
 			name);
 	buf_append(&e->allowed, name, strlen(name) + 1);
 	return buf_failed(&e->allowed) ? err_no_memory("the environment") : 0;
+}
+
+int environment_check_prefix(struct slice prefix)
+{
+	char text[KEY_TEXT_MAX];
+
+	if (!name_is_bare(prefix))
+		return 0;
+	key_text(prefix, text);
+	return err_set(KV_EUSAGE,
+		       "the prefix '%s' would also match other names: end it "
+		       "with its separator, as in '%s:'",
+		       text, text);
 }
 
 /* ---- messages ---- */
@@ -209,25 +221,6 @@ static bool is_folder(const struct item *item)
 	return item->value.len == 0 && item->key.data[item->key.len - 1] == '/';
 }
 
-/* With the prefix "app", "app:port" sets _PORT. Scripts may rely on that, so it
- * is only a warning. */
-static int check_separator(struct reading *r, struct slice key)
-{
-	const unsigned char *rest =
-		(const unsigned char *)key.data + r->prefix.len;
-	char text[KEY_TEXT_MAX];
-
-	if (r->warned || r->prefix.len == 0 || ispunct(rest[-1]) ||
-	    !ispunct(rest[0]))
-		return 0;
-	r->warned = true;
-	err_set(0,
-		"warning: key '%s' sets %.60s, not %.60s: add '%c' to the "
-		"prefix",
-		key_text(key, text), r->name.data, r->name.data + 1, rest[0]);
-	return keep_message(r->environment);
-}
-
 static int take_item(void *arg, const struct item *item)
 {
 	struct reading *r = arg;
@@ -261,9 +254,7 @@ static int take_item(void *arg, const struct item *item)
 		return err_no_memory("the environment");
 	if (check_item(r, item) != 0)
 		return refuse(r);
-	code = check_separator(r, item->key);
-	if (code == 0)
-		code = count_string(r, rest.len + 1 + item->value.len);
+	code = count_string(r, rest.len + 1 + item->value.len);
 	return code != 0 ? code : add(r, item->value, rest);
 }
 
@@ -366,7 +357,6 @@ int environment_read(struct environment *e, kv *db,
 	forget_variables(e);
 	for (; code == 0 && r.layer < n; r.layer++) {
 		r.prefix = range.prefix = prefixes[r.layer];
-		r.warned = false;
 		code = client_scan(db, &range, 0, take_item, NULL, &r);
 	}
 	buf_release(&r.name);

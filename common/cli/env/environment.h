@@ -34,6 +34,9 @@ void environment_release(struct environment *e);
 /* Lets a key set the protected variables that match. KV_EUSAGE, KV_ENOMEM. */
 int environment_allow(struct environment *e, const char *name);
 
+/* KV_EUSAGE for a bare name: "app" would also pass on apple:token. */
+int environment_check_prefix(struct slice prefix);
+
 /*
  * Reads the keys, in one scan for each prefix; later ones win. KV_ENOTFOUND:
  * there are none. KV_EDATA: a key has no valid name, a protected one or that of
@@ -43,7 +46,7 @@ int environment_allow(struct environment *e, const char *name);
 int environment_read(struct environment *e, kv *db,
 		     const struct slice *prefixes, size_t n);
 
-/* Prints the warnings and refused keys of the last read, and err_text() unless
+/* Prints the refused keys of the last read, and err_text() unless
  * `code` is 0. Prints nothing if the previous report was the same. */
 void environment_report(struct environment *e, int code);
 

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "cli/batch.h"
 #include "cli/load/compare.h"
+#include "cli/load/replace.h"
 #include "cli/load/replay.h"
 #include "cli/load/restore.h"
 #include "cli/progress.h"
@@ -38,6 +39,7 @@ struct load {
 	uint64_t line_max;     /* of the server; 0: not asked yet */
 	size_t elements;       /* of its collections; after a check, of all */
 	struct buf collection; /* the key of the first in a dump */
+	bool may_conflict;     /* one of its keys looks generated */
 	/* With a chunk, a large collection takes several writes: */
 	struct change divided;
 	struct part rest; /* its elements that are left */
@@ -115,6 +117,7 @@ static int check_record(struct load *l, const struct change *c)
 {
 	const char *prefix = l->options->replace;
 	uint64_t number = reader_line(l->reader);
+	int r;
 
 	if (c->condition != KV_ALWAYS && l->options->chunk != 0)
 		return reader_blame(
@@ -122,11 +125,8 @@ static int check_record(struct load *l, const struct change *c)
 			"conditions cannot be combined with --chunk");
 	if (c->condition != KV_ALWAYS && !l->options->check_only)
 		buf_append(&l->lines, (char *)&number, sizeof(number));
-	if (prefix != NULL && !slice_has_prefix(c->key, slice_str(prefix)))
-		return reader_blame(
-			l->reader, number, KV_EDATA,
-			"the key does not begin with the --replace prefix");
-	return 0;
+	r = prefix != NULL ? replace_check_key(prefix, c->key) : 0;
+	return r != 0 ? reader_blame(l->reader, number, r, err_text()) : 0;
 }
 
 static int next_piece(struct load *l, struct change *c)
@@ -277,10 +277,11 @@ static int open_store(struct load *l)
 
 	if (r == 0 && l->options->fenced)
 		r = client_fence(l->db);
+	if (r == 0 && l->options->replace != NULL)
+		r = replace_check_store(l->options->replace, l->db);
 	if (r != 0 || !is_dump(l))
 		return r;
-	l->restore =
-		(struct restore){.db = l->db, .warn = l->options->input.warn};
+	l->restore = (struct restore){.db = l->db};
 	if (l->collection.len != 0)
 		r = restore_check_types(&l->restore, buf_slice(&l->collection));
 	return r != 0 ? r
@@ -372,8 +373,6 @@ static int store_batch(struct load *l)
 					 "kv-del --prefix to delete keys");
 	if (l->db == NULL)
 		r = open_store(l);
-	if (r == 0 && is_dump(l))
-		r = restore_report_conflicts(&l->restore, &l->batch);
 	if (r == 0 && l->stored == 0 && l->batch.count != 0 && !req.has_range &&
 	    reader_numbers_rows(l->reader))
 		r = warn_of_overwrite(l);
@@ -404,6 +403,11 @@ static int explain(int code, const struct load *l)
 	char text[ERR_TEXT_MAX - 96];
 
 	snprintf(text, sizeof(text), "%s", err_text());
+	if (code == KV_EDAMAGED)
+		return err_set(code,
+			       "%s; the store is damaged: load into a new "
+			       "directory, or see kv-troubleshooting(7)",
+			       text);
 	if (l->options->chunk != 0 || is_dump(l) ||
 	    (is_redis(l) && l->stored != 0))
 		return err_set(
@@ -477,6 +481,7 @@ static int check_all(struct load *l)
 		if (r != 0)
 			break;
 		l->elements += change_elements(&change);
+		l->may_conflict |= restore_may_conflict(&change);
 		if (change.part && l->collection.len == 0)
 			buf_append_slice(&l->collection, change.key);
 		l->expired += change.expires_ms - 1 < now_ms &&
@@ -546,6 +551,21 @@ static int compare_all(struct load *l)
 	return r;
 }
 
+/* A pass over the dump that writes no record. */
+static int check_conflicts(struct load *l)
+{
+	int more = 1, r = reader_rewind(l->reader);
+
+	if (r == 0 && (r = open_store(l)) != 0)
+		return explain(r, l);
+	while (r == 0 && more == 1) {
+		more = gather(l);
+		r = more < 0 ? more
+			     : restore_check_conflicts(&l->restore, &l->batch);
+	}
+	return r;
+}
+
 static int load_checked(struct load *l)
 {
 	int r = 0;
@@ -554,7 +574,7 @@ static int load_checked(struct load *l)
 		r = check_all(l);
 	progress_erase(&l->progress);
 	if (r == 0 && is_dump(l) && l->options->replace != NULL)
-		reader_check_range(l->reader, l->options->replace);
+		r = reader_check_range(l->reader, l->options->replace);
 	if (r != 0 || l->options->check_only)
 		return r;
 	if (l->options->dry_run != NULL)
@@ -568,7 +588,9 @@ static int load_checked(struct load *l)
 	}
 	if (is_dump(l) && l->options->replace != NULL)
 		return replace_by_dump(l);
-	if (is_dump(l))
+	if (is_dump(l) && l->may_conflict && !l->options->force)
+		r = check_conflicts(l);
+	if (r == 0 && is_dump(l))
 		r = reader_rewind(l->reader);
 	return r != 0 ? r : load_all(l);
 }

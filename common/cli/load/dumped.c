@@ -126,7 +126,7 @@ static int next_dumped(struct source *s, void *state, struct change *out)
 			s, KV_EDATA,
 			"the dump is truncated: its last line is missing");
 	dump_sum_add(d->sum, with_newline(s, line));
-	r = json_record_parse(&s->arena, line, clock_wall_ms(), out);
+	r = json_dump_record_parse(&s->arena, line, clock_wall_ms(), out);
 	return r != 0 ? source_fail(s, r, "%s", err_text()) : 1;
 }
 
@@ -186,8 +186,8 @@ static void describe_bound(struct buf *out, const char *what, struct slice key)
 		buf_printf(out, " %s '%s'", what, key_text(key, text));
 }
 
-void dumped_check_range(struct source *s, const struct dumped *d,
-			struct slice prefix)
+int dumped_check_range(struct source *s, const struct dumped *d,
+		       struct slice prefix)
 {
 	const struct key_range *r = &d->range;
 	struct buf text = {0};
@@ -195,18 +195,18 @@ void dumped_check_range(struct source *s, const struct dumped *d,
 	unsigned db = prefix_database(r->prefix, &name);
 
 	if (key_range_is_all(r) || covers(s, r, prefix))
-		return;
+		return 0;
 	if (db != 0 || r->database_0)
 		buf_printf(&text, " of database %u", db);
 	describe_bound(&text, "with the prefix", r->prefix);
 	describe_bound(&text, "from", r->from);
 	describe_bound(&text, "before", r->to);
-	err_set(0,
-		"warning: the dump has only the keys%.*s, and --replace covers "
-		"more: it deletes the others",
+	err_set(KV_EUSAGE,
+		"the dump has only the keys%.*s, and --replace would delete "
+		"others: narrow it, or delete those with kv-del",
 		(int)text.len, text.len != 0 ? text.data : "");
 	buf_release(&text);
-	s->options->warn();
+	return KV_EUSAGE;
 }
 
 static void release(void *state)

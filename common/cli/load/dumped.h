@@ -24,10 +24,10 @@ int dumped_recognise(struct source *s);
 int dumped_open(struct source *s, struct dumped *d);
 int dumped_rewind(struct source *s, struct dumped *d);
 
-/* After its first record: warns if the dump is of a range that does not include
- * all keys with that prefix. The prefix is of keys as they are stored, after
- * source_place_key(). */
-void dumped_check_range(struct source *s, const struct dumped *d,
-			struct slice prefix);
+/* After its first record: KV_EUSAGE if the dump is of a range that does not
+ * include all keys with that prefix. The prefix is of keys as they are stored,
+ * after source_place_key(). */
+int dumped_check_range(struct source *s, const struct dumped *d,
+		       struct slice prefix);
 
 #endif

@@ -61,17 +61,19 @@ int events_next(struct source *s, struct event *out)
 {
 	struct slice line;
 	struct reply reply;
+	bool has_resumed = false;
 	int r = source_filled_line(s, &line);
 
 	if (r != 1)
 		return r;
-	r = json_change_parse(&s->arena, line, 0, &reply);
+	r = json_change_parse(&s->arena, line, 0, &reply, &has_resumed);
 	if (r == KV_EDATA && s->lines != s->line)
 		return source_fail(s, r, "the input is truncated: %s",
 				   err_text());
 	*out = (struct event){
 		.kind = reply.change,
 		.position = reply.version,
+		.has_resumed = has_resumed,
 		.ends_commit = reply.cursor.len != 0,
 	};
 	if (r == 0 && out->kind != KV_CHANGE_NONE &&

@@ -10,6 +10,7 @@ struct event {
 	enum kv_change_kind kind;
 	uint64_t position;
 	bool ends_commit;
+	bool has_resumed; /* a reset replaces what an earlier run has printed */
 	struct change change; /* its key is empty for a reset and an "at" */
 };
 

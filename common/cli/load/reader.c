@@ -297,9 +297,9 @@ uint64_t reader_floor(const struct reader *r)
 	return d->floor;
 }
 
-void reader_check_range(struct reader *r, const char *replace)
+int reader_check_range(struct reader *r, const char *replace)
 {
-	dumped_check_range(&r->source, r->state, slice_str(replace));
+	return dumped_check_range(&r->source, r->state, slice_str(replace));
 }
 
 int reader_rewind(struct reader *r)

@@ -36,6 +36,7 @@ struct reader_words {
 
 struct reader_options {
 	enum input_format format;
+	bool has_format;    /* the user has stated it */
 	const char *prefix; /* for each key; or NULL */
 	const char *strip;  /* taken off each key first; or NULL */
 	const char *key_column, *value_column; /* of CSV and JSON; or NULL */
@@ -90,8 +91,8 @@ struct slice reader_untyped_row(const struct reader *r, size_t i);
 bool reader_is_dump(const struct reader *r);
 /* A dump's token floor, after the first reader_next(). */
 uint64_t reader_floor(const struct reader *r);
-/* After that too: warns if the dump's range lacks keys with that prefix. */
-void reader_check_range(struct reader *r, const char *replace);
+/* After that too: KV_EUSAGE if the dump's range lacks keys with that prefix. */
+int reader_check_range(struct reader *r, const char *replace);
 /* Starts a dump again. */
 int reader_rewind(struct reader *r);
 

@@ -9,6 +9,7 @@
 
 #include "cli/batch.h"
 #include "cli/load/events.h"
+#include "cli/load/replace.h"
 #include "cli/out.h"
 #include "client/client.h"
 
@@ -243,8 +244,17 @@ static void warn(const struct replay *p)
 		p->source->options->warn();
 }
 
-/* A listing without --replace cannot delete what the source no longer has. */
-static int warn_if_not_empty(struct replay *p)
+static int refuse_reset(const struct replay *p)
+{
+	return source_fail(
+		p->source, KV_EDATA,
+		"the source was reset, and its deletions are unknown: "
+		"use --replace to name the keys that mirror it");
+}
+
+/* The stream has resumed with a listing. Without --replace, that cannot delete
+ * what the source no longer has. */
+static int check_empty(struct replay *p)
 {
 	const char *prefix = p->source->options->prefix;
 	const struct request req = {
@@ -257,13 +267,9 @@ static int warn_if_not_empty(struct replay *p)
 	struct reply reply;
 	int r = open_store(p);
 
-	/* The user may have no right to read. */
-	if (r != 0 || client_ask(p->db, &req, &reply) != 0 || reply.nitems == 0)
-		return r;
-	err_set(0, "warning: the store is not empty, and keys that the source "
-		   "does not have are kept; to delete them, use --replace");
-	warn(p);
-	return 0;
+	if (r == 0)
+		r = client_ask(p->db, &req, &reply);
+	return r != 0 || reply.nitems == 0 ? r : refuse_reset(p);
 }
 
 static int end_commit(struct replay *p)
@@ -280,25 +286,26 @@ static int end_commit(struct replay *p)
 			return source_no_memory(p->source);
 		return p->bytes >= GROUP_BYTES ? write_complete(p) : 0;
 	}
-	if (p->commit.is_listing && replace == NULL && !p->options->check_only)
-		r = warn_if_not_empty(p);
+	if (replace != NULL && !p->options->check_only &&
+	    (r = open_store(p)) == 0)
+		r = replace_check_store(replace, p->db);
 	if (r == 0)
 		r = write_complete(p);
 	return r != 0 ? r : write_pieces(p, replace);
 }
 
 /* A reset also abandons the open commit, whose end will never come. */
-static int begin_listing(struct replay *p)
+static int begin_listing(struct replay *p, bool has_resumed)
 {
 	int r = write_complete(p);
 
 	if (r != 0)
 		return r;
 	if (p->has_commit && p->options->replace == NULL)
-		return source_fail(
-			p->source, KV_EDATA,
-			"the source was reset, and its deletions are unknown: "
-			"use --replace to name the keys that mirror it");
+		return refuse_reset(p);
+	if (has_resumed && p->options->replace == NULL &&
+	    !p->options->check_only && (r = check_empty(p)) != 0)
+		return r;
 	clear_batch(p);
 	close_spool(p);
 	p->commit.is_open = false;
@@ -362,16 +369,14 @@ static int take_change(struct replay *p, struct event *e)
 {
 	const char *scope = p->options->replace;
 	struct change *c = &e->change;
+	int r = scope != NULL ? replace_check_key(scope, c->key) : 0;
 
-	if (scope != NULL && !slice_has_prefix(c->key, slice_str(scope)))
-		return source_fail(
-			p->source, KV_EDATA,
-			"the key does not begin with the --replace prefix");
+	if (r != 0)
+		return source_fail(p->source, r, "%s", err_text());
 	if (e->kind == KV_CHANGE_SET && c->expires_ms == 0)
 		c->expires_ms = client_expiry(p->options->ttl_ms);
 	if (e->kind == KV_CHANGE_DAMAGED) {
-		int r = keep_damaged(p, c);
-
+		r = keep_damaged(p, c);
 		if (r != 1)
 			return r;
 	}
@@ -380,7 +385,8 @@ static int take_change(struct replay *p, struct event *e)
 
 static int take_event(struct replay *p, struct event *e)
 {
-	int r = e->kind == KV_CHANGE_RESET ? begin_listing(p) : 0;
+	int r = e->kind == KV_CHANGE_RESET ? begin_listing(p, e->has_resumed)
+					   : 0;
 
 	if (r == 0)
 		r = track_commit(p, e);

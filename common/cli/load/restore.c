@@ -1,9 +1,9 @@
 /*
  * restore.c - see restore.h.
  *
- * A conflicting job is reported and not renamed, because a key that only looks
- * generated, such as an account number, must be overwritten like any other. The
- * floor is raised first, so no new job can take a key between check and write.
+ * Two stores can give one key to different jobs. Such a conflict is refused and
+ * not renamed, because the key may only look generated. The floor is raised
+ * first, so no new job can take a key between check and write.
  *
  * Ceph does not deduplicate a write across hash tags, so the client library
  * never repeats one: that could undo what another client wrote in between. A
@@ -16,13 +16,15 @@
 #include "cli/delete_chunks.h"
 #include "client/address.h"
 #include "client/client.h"
+#include "client/lock.h"
 #include "client/transport.h"
 #include "ops/floor.h"
 #include "types/part.h"
 
-#include <ctype.h>
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 /* Keys in one mget: enough to amortise the round trip. */
@@ -37,14 +39,10 @@ int restore_raise_floor(struct restore *r, uint64_t floor)
 	struct reply reply;
 	int code = client_ask(r->db, &req, &reply);
 
-	if (reply.code == KV_EDATA || reply.code == KV_EPROTO) {
-		err_set(0, "warning: cannot raise the token floor: a server "
-			   "runs an older release, so fencing tokens and "
-			   "--unique keys may repeat; upgrade every node, then "
-			   "see kv-upgrade(7)");
-		r->warn();
-		return 0;
-	}
+	if (reply.code == KV_EDATA || reply.code == KV_EPROTO)
+		return err_set(KV_EUNREACHABLE,
+			       "cannot raise the token floor: a server runs an "
+			       "older release; upgrade every node");
 	return code;
 }
 
@@ -75,24 +73,32 @@ int restore_check_types(struct restore *r, struct slice key)
 	return code == KV_ECONDITION || code == KV_EDAMAGED ? 0 : code;
 }
 
-static bool looks_generated(struct slice key)
+/* The first serial number at the end of the key; 0 if there is none. */
+static uint64_t serial_of(struct slice key)
 {
-	if (key.len <= SERIAL_DIGITS)
-		return false;
-	for (size_t i = key.len - SERIAL_DIGITS; i < key.len; i++)
-		if (!isdigit((unsigned char)key.data[i]))
-			return false;
-	return true;
+	size_t len = name_trailing_digits(key) / SERIAL_DIGITS * SERIAL_DIGITS;
+	uint64_t serial = 0;
+
+	for (size_t i = 0; len != 0 && i < SERIAL_DIGITS; i++)
+		serial = 10 * serial +
+			 (uint64_t)(key.data[key.len - len + i] - '0');
+	return serial;
 }
 
-static void warn_unreadable(struct restore *r)
+bool restore_may_conflict(const struct change *c)
 {
-	if (r->warned_unreadable)
-		return;
-	r->warned_unreadable = true;
-	err_set(0, "warning: cannot check whether the dump overwrites jobs: %s",
-		err_text());
-	r->warn();
+	return !c->part && serial_of(c->key) != 0;
+}
+
+/* Whether this store may have issued the number, unlike that of an account. A
+ * serial number is the version of a write, or lies above a restored floor. */
+static bool is_generated(const struct restore *r, const struct item *old,
+			 struct slice key)
+{
+	uint64_t serial = serial_of(key);
+
+	return serial <= old->version ||
+	       (serial > FLOOR_DEFAULT && serial <= r->floor);
 }
 
 static int compare(struct restore *r, struct slice *keys,
@@ -101,6 +107,7 @@ static int compare(struct restore *r, struct slice *keys,
 	struct request req = {.op = OP_MGET, .keys = keys, .nkeys = n};
 	struct reply reply;
 	int code = client_ask_any_type(r->db, &req, &reply);
+	char text[ERR_TEXT_MAX / 2];
 	size_t half = n / 2;
 
 	if (code == KV_ETOOBIG && half != 0) {
@@ -110,42 +117,47 @@ static int compare(struct restore *r, struct slice *keys,
 		return compare(r, keys + half, values + half, n - half);
 	}
 	if (code == KV_EPERM || code == KV_ETOOBIG) {
-		warn_unreadable(r);
-		return 0;
+		snprintf(text, sizeof(text), "%s", err_text());
+		return err_set(code,
+			       "cannot check whether the dump overwrites jobs: "
+			       "%s; --force skips the check",
+			       text);
 	}
 	for (size_t i = 0; code == 0 && i < n && i < reply.nitems; i++) {
 		const struct item *old = &reply.items[i];
-		char key[KEY_TEXT_MAX], value[KEY_TEXT_MAX];
-		size_t prefix = keys[i].len - SERIAL_DIGITS;
 
-		if (!old->found || old->damaged || old->part ||
-		    slice_eq(old->value, values[i]))
-			continue;
-		err_set(0,
-			"warning: overwriting '%s%.*s', which has a different "
-			"value: '%s'; if it is a job, queue it again",
-			key_text(slice_of(keys[i].data, prefix), key),
-			(int)SERIAL_DIGITS, keys[i].data + prefix,
-			old->value.len != 0 ? key_text(old->value, value) : "");
-		r->warn();
+		if (old->found && !old->damaged && !old->part &&
+		    !slice_eq(old->value, values[i]) &&
+		    is_generated(r, old, keys[i]))
+			code = err_set(
+				KV_EDATA,
+				"the dump would overwrite '%s', which may be a "
+				"job that was added since; nothing was stored: "
+				"run the jobs first, or use --force",
+				key_text(keys[i], (char[KEY_TEXT_MAX]){0}));
 	}
 	return code;
 }
 
-int restore_report_conflicts(struct restore *r, const struct batch *batch)
+int restore_check_conflicts(struct restore *r, const struct batch *batch)
 {
 	struct slice keys[KEYS_AT_ONCE], values[KEYS_AT_ONCE];
+	struct reply reply;
 	size_t at = 0;
 	int code = 0;
 
+	if (r->floor == 0) {
+		code = client_ask(r->db, &(struct request){.op = OP_FLOOR},
+				  &reply);
+		r->floor = code == 0 ? reply.count : 0;
+	}
 	while (code == 0 && at < batch->count) {
 		size_t n = 0;
 
 		for (; at < batch->count && n < KEYS_AT_ONCE; at++) {
 			keys[n] = batch->changes[at].key;
 			values[n] = batch->changes[at].value;
-			n += !batch->changes[at].part &&
-			     looks_generated(keys[n]);
+			n += restore_may_conflict(&batch->changes[at]);
 		}
 		if (n != 0)
 			code = compare(r, keys, values, n);
@@ -263,7 +275,8 @@ static int store_long_string(struct restore *r, const struct change *whole)
 		       why);
 }
 
-int restore_store(struct restore *r, struct request *req, struct reply *reply)
+static int store_records(struct restore *r, struct request *req,
+			 struct reply *reply)
 {
 	const struct change *c = req->changes;
 	struct request half = *req;
@@ -276,10 +289,82 @@ int restore_store(struct restore *r, struct request *req, struct reply *reply)
 			       ? code
 			       : store_long_string(r, c);
 	half.nchanges /= 2;
-	code = restore_store(r, &half, reply);
+	code = store_records(r, &half, reply);
 	half.changes += half.nchanges;
 	half.nchanges = req->nchanges - half.nchanges;
-	return code != 0 ? code : restore_store(r, &half, reply);
+	return code != 0 ? code : store_records(r, &half, reply);
+}
+
+/* Ceph takes one hash tag at a time. Where no worker could run a job, it is an
+ * ordinary key. So is one that a worker is running. */
+static int store_jobs(struct restore *r, struct change *jobs, size_t n)
+{
+	struct request req = {.op = OP_PUSH,
+			      .changes = jobs,
+			      .nchanges = n,
+			      .delay_ms = DELAY_UNTIL_DUE,
+			      .exact_deadlines = true};
+	struct reply reply;
+	int code = n <= DUE_JOBS_MAX ? client_ask(r->db, &req, &reply)
+				     : KV_ETOOBIG;
+	bool is_refused = code == KV_EUSAGE || code == KV_ECONDITION;
+
+	if (n > 1 && (is_refused || code == KV_ETOOBIG)) {
+		size_t first = n > DUE_JOBS_MAX * 2
+				       ? n / 2 / DUE_JOBS_MAX * DUE_JOBS_MAX
+				       : n / 2;
+
+		code = store_jobs(r, jobs, first);
+		return code != 0 ? code
+				 : store_jobs(r, jobs + first, n - first);
+	}
+	if (code == KV_EDATA)
+		return lock_refuse_old_server("restore a delayed job");
+	if (!is_refused)
+		return code;
+	req.op = OP_BULK_SET;
+	req.delay_ms = 0;
+	return store_records(r, &req, &reply);
+}
+
+static bool is_delayed(const struct change *c, uint64_t now_ms)
+{
+	return change_due_ms(c) > now_ms;
+}
+
+/* A delayed job is never visible without its delay. */
+int restore_store(struct restore *r, struct request *req, struct reply *reply)
+{
+	const size_t n = req->nchanges;
+	uint64_t now_ms = clock_wall_ms();
+	struct request others = *req;
+	size_t delayed = 0, next;
+	bool has_queues = false;
+	int code = 0;
+
+	for (size_t i = 0; i < n; i++)
+		delayed += is_delayed(&req->changes[i], now_ms);
+	if (delayed != 0)
+		code = client_has_queues(r->db, &has_queues);
+	if (code != 0 || !has_queues)
+		return code != 0 ? code : store_records(r, req, reply);
+	others.changes = calloc(n, sizeof(*others.changes));
+	if (others.changes == NULL)
+		return err_no_memory("the delayed jobs");
+	others.nchanges = 0;
+	next = n - delayed;
+	for (const struct change *c = req->changes; c < req->changes + n; c++)
+		others.changes[is_delayed(c, now_ms) ? next++
+						     : others.nchanges++] = *c;
+	assert(next == n && others.nchanges == n - delayed);
+	if (others.nchanges == 0)
+		others.op = OP_DELETE;
+	if (others.nchanges != 0 || others.has_range)
+		code = store_records(r, &others, reply);
+	if (code == 0)
+		code = store_jobs(r, others.changes + others.nchanges, delayed);
+	free(others.changes);
+	return code;
 }
 
 int restore_check_end(const struct restore *r)

@@ -10,31 +10,33 @@
 
 struct restore {
 	kv *db;
-	void (*warn)(void); /* reports err_text(); the load continues */
-	bool warned_unreadable;
+	uint64_t floor;	 /* of the store; 0: not asked yet */
 	struct buf done; /* the last key of the previous piece */
 	bool per_tag;	 /* the store has refused a write without it */
 	const char
 		*hung; /* a front end that may still apply a write; or NULL */
 };
 
-/* Durably raises the store's token floor (ops/floor.h). An older release,
- * which keeps none, causes only a warning. */
+/* Durably raises the store's token floor (ops/floor.h). */
 int restore_raise_floor(struct restore *r, uint64_t floor);
 
 /* Fails if the store cannot hold a collection. It writes nothing to the key. */
 int restore_check_types(struct restore *r, struct slice key);
 
-/* Warns about each generated key of the batch that has another value in the
- * store: two stores can give the same key to different jobs. */
-int restore_report_conflicts(struct restore *r, const struct batch *batch);
+/* Whether the record's key ends with a serial number. */
+bool restore_may_conflict(const struct change *c);
+
+/* KV_EDATA if the store has generated such a key of the batch for another
+ * value. Raise the floor first. */
+int restore_check_conflicts(struct restore *r, const struct batch *batch);
 
 /* As client_ask(), for a write that need not be atomic. In Ceph it is made tag
  * by tag, and repeated on the next address if its outcome is unknown. */
 int restore_write(struct restore *r, struct request *req, struct reply *reply);
 
 /* The same for the dump's records. Unless it replaces a range, a request that
- * is too long for the server is divided, and a string is appended in pieces. */
+ * is too long for the server is divided, and a string is appended in pieces.
+ * Delayed jobs follow in writes of their own. */
 int restore_store(struct restore *r, struct request *req, struct reply *reply);
 
 /* After the last write. KV_EUNKNOWN: one of them may yet be applied again. */

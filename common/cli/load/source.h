@@ -18,7 +18,6 @@
 
 /* Each is given at most once, except for WARN_TYPE. */
 enum warning {
-	WARN_UNESCAPED,
 	WARN_NOT_TEXT,
 	WARN_HEADER,
 	WARN_COLUMNS,

@@ -15,6 +15,7 @@
 #define INSPECTED_BYTES (1u << 20)
 
 #define USE_RAW "use --format raw to take backslashes literally"
+#define OR_TSV ", or --format tsv to decode them"
 
 struct tsv {
 	/* The offset of the next backslash, as far as it is known: one search
@@ -73,7 +74,7 @@ static bool unescape(struct slice *s, const char *first, char shown[3])
 static int decode(struct source *s, struct slice *text)
 {
 	const char *first = memchr(text->data, '\\', text->len), *odd = NULL;
-	bool watches = !source_has_warned(s, WARN_UNESCAPED);
+	bool watches = !s->options->has_format;
 	char invalid[3] = "", suspect[3] = "";
 
 	if (first == NULL)
@@ -92,14 +93,14 @@ static int decode(struct source *s, struct slice *text)
 				   "literal backslash as \\\\, or " USE_RAW,
 				   invalid);
 	if (odd != NULL)
-		source_warn(s, WARN_UNESCAPED,
-			    "'%s' is decoded as an escape, but the input looks "
-			    "unescaped; " USE_RAW,
-			    suspect);
-	else if (watches && line_is_broken_json(*text))
-		source_warn(s, WARN_UNESCAPED,
-			    "decoding its escapes makes this value invalid "
-			    "JSON; " USE_RAW);
+		return source_fail(
+			s, KV_EDATA,
+			"the input looks unescaped at '%s': " USE_RAW OR_TSV,
+			suspect);
+	if (watches && line_is_broken_json(*text))
+		return source_fail(s, KV_EDATA,
+				   "decoding its escapes makes this value "
+				   "invalid JSON: " USE_RAW OR_TSV);
 	return 0;
 }
 

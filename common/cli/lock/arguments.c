@@ -1,19 +1,32 @@
 /*
  * arguments.c - puts a job into its command's arguments, for --arg and -I.
+ *
+ * The checks know no program's name. They go by the shape of an argument: one
+ * that could be a script may be given to any interpreter.
  */
 #include "cli/program.h"
 
 #include "cli/lock/parts.h"
 
-#include <fnmatch.h>
+#include <regex.h>
 
 /* For all arguments together. Linux allows 128 KiB for one. */
 #define ARGUMENTS_MAX (120u << 10)
 
-#define SHELLS " sh ash bash csh dash fish ksh mksh tcsh zsh "
-#define SHELL_ADVICE                                                        \
-	"in a shell's script, a job's text would run as code; write sh -c " \
-	"'... \"$1\"' sh"
+#define SCRIPT_CHARACTERS " \t\n\r'\"`()"
+/* These also occur in URLs, so they count only after -c. */
+#define SHELL_OPERATORS ";|&<>$"
+
+#define OUR_PLACEHOLDERS "\\{(\\.|/|/\\.)?\\}"
+/* Those of GNU parallel, but not a shell's ${#} or a regular expression's a{1}.
+ */
+#define OTHER_PLACEHOLDERS \
+	"(^|[^$])\\{(#|%|//|=.*=)\\}|(^|[-_=/])\\{[1-9][./]*\\}"
+/* After these, braces are for xargs or find. */
+#define OWN_BRACES \
+	"(^|[[:space:]])-([[:alnum:]]*I[[:space:]]*['\"]?(\\{\\}|$)|exec)"
+#define SCRIPT_OPTION "^(-[[:alpha:]]*c|--command)$"
+#define PARAMETER "(^|[^\\\\])\\$\\{?"
 
 /* The length of the placeholder that `text` begins with, or 0. *job becomes the
  * part that it stands for. */
@@ -60,170 +73,124 @@ static bool any_has_placeholder(const struct each *each, char *const *argv)
 	return false;
 }
 
-/* `names` has a space before and after each. */
-static bool is_one_of(const char *word, const char *names)
+/* Where the regular expression first matches, or NULL. */
+static const char *find(const char *pattern, const char *word)
 {
-	char name[16];
+	regmatch_t found;
+	regex_t compiled;
+	int r;
 
-	return snprintf(name, sizeof(name), " %s ", basename(word)) <
-		       (int)sizeof(name) &&
-	       strstr(names, name) != NULL;
+	if (regcomp(&compiled, pattern, REG_EXTENDED) != 0)
+		abort(); /* the patterns are constant, and small */
+	r = regexec(&compiled, word, 1, &found, 0);
+	regfree(&compiled);
+	return r == 0 ? word + found.rm_so : NULL;
 }
 
-/* As in "flock FILE -c SCRIPT", which takes no further argument. In
- * "flock FILE gzip -c {}" it is one word. */
-static bool locks_around_script(const struct each *each, char *const *argv)
+static int refuse(const char *word, const char *why)
 {
-	if (!is_one_of(*argv, " kv-lock flock "))
-		return false;
-	while (*argv != NULL && strcmp(*argv, "-c") != 0 &&
-	       strcmp(*argv, "--command") != 0)
-		argv++;
-	return *argv != NULL && argv[1] != NULL && argv[2] == NULL &&
-	       strpbrk(argv[1], " \t\n") != NULL &&
-	       has_placeholder(each, argv[1]);
+	char text[KEY_TEXT_MAX];
+
+	return err_set(KV_EUSAGE, "'%s': %s", key_text(slice_str(word), text),
+		       why);
 }
 
-/* Where the script is, if the command has a shell with -c; else NULL. The shell
- * may come after a wrapper, such as env or timeout. */
-static char *const *find_script(char *const *argv)
+/* The job is on standard input. */
+static int check_no_placeholder(char *const *argv)
 {
 	for (; *argv != NULL; argv++) {
-		char *const *word = argv + 1;
-		bool has_script = false;
+		const char *own = find(OWN_BRACES, *argv);
+		const char *mark =
+			find(OUR_PLACEHOLDERS "|" OTHER_PLACEHOLDERS, *argv);
 
-		if (!is_one_of(*argv, SHELLS))
-			continue;
-		for (; *word != NULL && (**word == '-' || **word == '+');
-		     word++) {
-			if ((*word)[1] == '-')
-				continue;
-			has_script |= strchr(*word, 'c') != NULL;
-			word += strpbrk(*word, "oO") != NULL && word[1] != NULL;
-		}
-		if (has_script)
-			return word;
+		if (mark != NULL && (own == NULL || mark < own))
+			return refuse(*argv,
+				      "the braces would not be replaced: add "
+				      "--arg to put the job there, or --stdin "
+				      "if they are the command's own");
+		if (own != NULL)
+			break;
 	}
-	return NULL;
+	return 0;
 }
 
-static bool runs_job_as_code(const struct each *each, char *const *argv)
+static int check_word(const struct each *each, const char *word, bool is_script)
 {
-	for (char *const *word = argv; *word != NULL; word++)
-		if (locks_around_script(each, word))
-			return true;
-	while ((argv = find_script(argv)) != NULL)
-		if (*argv == NULL || has_placeholder(each, *argv))
-			return true;
-	return false;
-}
+	struct slice job = slice_str("");
+	const char *mark = each->placeholder != NULL ? each->placeholder : "{}";
+	const char *rest = word;
+	bool has_code = false;
+	char why[ERR_TEXT_MAX];
 
-/* ssh joins all words after its destination into a script. */
-static bool passes_job_to_shell(const struct each *each, char *const *argv)
-{
-	bool is_appended = !any_has_placeholder(each, argv), takes_c = false;
+	if (strcmp(mark, "{}") == 0 && find(OTHER_PLACEHOLDERS, word) != NULL)
+		return refuse(word,
+			      "only {}, {.}, {/} and {/.} are replaced; if the "
+			      "braces are the command's own, add -I @ and "
+			      "write @ for the job");
+	if (mark == each->placeholder && strcmp(mark, "{}") == 0 &&
+	    find("\\{(\\.|/|/\\.)\\}", word) != NULL)
+		return refuse(word, "-I replaces only {}: write --arg instead");
+	while (*rest != '\0') {
+		size_t len = match(each, rest, &job);
 
-	for (; *argv != NULL && !is_one_of(*argv, " ssh "); argv++) {
-		if (!takes_c &&
-		    (is_one_of(*argv, SHELLS) || is_one_of(*argv, " rsync ")))
-			return false;
-		takes_c = strcmp(*argv, "--") != 0 &&
-			  (takes_c || is_one_of(*argv, " su runuser script "));
-		if (takes_c && fnmatch("--command=*", *argv, 0) == 0)
-			return has_placeholder(each, *argv);
-		if (takes_c && (fnmatch("-*c", *argv, 0) == 0 ||
-				strcmp(*argv, "--command") == 0))
-			return argv[1] == NULL ? is_appended
-					       : has_placeholder(each, argv[1]);
+		has_code |=
+			len == 0 &&
+			(strchr(SCRIPT_CHARACTERS, *rest) != NULL ||
+			 (is_script && strchr(SHELL_OPERATORS, *rest) != NULL));
+		rest += len != 0 ? len : 1;
 	}
-	while (*argv != NULL && *++argv != NULL && **argv == '-')
-		argv += fnmatch("*[BbcDEeFIiJLlmOoPpQRSWw]", *argv, 0) == 0 &&
-			argv[1] != NULL;
-	return *argv != NULL &&
-	       (is_appended || any_has_placeholder(each, argv));
+	if (!has_code || each->embeds || !has_placeholder(each, word))
+		return 0;
+	snprintf(why, sizeof(why),
+		 "a job's text could run as code here: pass it separately, as "
+		 "in sh -c '... \"$1\"' sh %.20s, or add --embed if this is no "
+		 "script%s",
+		 mark,
+		 each->placeholder != NULL
+			 ? ""
+			 : "; if the braces are the script's own, add -I @ and "
+			   "write @ for the job");
+	return refuse(word, why);
 }
 
 /* The word after a script is its $0. */
-static bool job_is_script_name(const struct each *each, char *const *argv)
+static int check_script_name(const struct each *each, char *const *script,
+			     bool is_appended)
 {
-	char *const *script = find_script(argv);
-
-	if (script == NULL || *script == NULL ||
-	    (fnmatch("*$[1@*]*", *script, 0) != 0 &&
-	     fnmatch("*${[1@*]*", *script, 0) != 0) ||
-	    fnmatch("*$?({)0*", *script, FNM_EXTMATCH) == 0)
-		return false;
-	return script[1] == NULL
-		       ? !any_has_placeholder(each, argv)
-		       : script[2] == NULL && has_placeholder(each, script[1]);
-}
-
-/* Not the ${#} of a shell, or the a{1} of a regular expression. */
-static bool has_unknown_placeholder(char *const *argv)
-{
-	while (*++argv != NULL)
-		if (fnmatch("?(*[!$]){@(#|%|//|=*=)}*", *argv, FNM_EXTMATCH) ==
-			    0 ||
-		    fnmatch("?(*[-_=/]){[1-9]*([./])}*", *argv, FNM_EXTMATCH) ==
-			    0)
-			return true;
-	return false;
-}
-
-static void warn(const char *text)
-{
-	err_set(0, "warning: %s", text);
-	program_complain();
-}
-
-static void warn_of_braces(char *const *argv)
-{
-	/* After these options, they are for xargs or find. */
-	while (*++argv != NULL && strncmp(*argv, "-I", 2) != 0 &&
-	       strncmp(*argv, "-exec", 5) != 0)
-		if (strstr(*argv, "{}") != NULL &&
-		    strpbrk(*argv, " \n\"") == NULL) {
-			warn("{} is passed on as it is, and the job is on "
-			     "standard input; add --arg to replace it, or use "
-			     "-I {}");
-			return;
-		}
+	if (!(script[1] != NULL ? has_placeholder(each, script[1])
+				: is_appended) ||
+	    find(PARAMETER "[1@*]", *script) == NULL ||
+	    find(PARAMETER "0", *script) != NULL)
+		return 0;
+	return refuse(*script, "the job would be $0 of this script, not $1: "
+			       "write sh after the script");
 }
 
 int arguments_check(const struct each *each, char *const *argv)
 {
-	const char *mark = each->placeholder;
+	bool is_appended = !any_has_placeholder(each, argv), is_script = false;
+	int r = 0;
 
-	if (!each->as_argument && mark == NULL) {
-		warn_of_braces(argv);
-		return 0;
-	}
-	/* A command that never sees its jobs would still consume them. */
-	if (mark != NULL && !any_has_placeholder(each, argv))
+	if (each->as_argument && each->as_input)
+		return err_set(KV_EUSAGE, "--stdin cannot be combined with "
+					  "--arg, -I or --embed");
+	if (!each->as_argument)
+		return each->as_input ? 0 : check_no_placeholder(argv);
+	if (each->placeholder != NULL && is_appended)
 		return err_set(KV_EUSAGE,
 			       "-I: no argument of the command contains '%s'",
-			       mark);
-	if (runs_job_as_code(each, argv)) {
-		err_set(0, "%s" SHELL_ADVICE " %s%s",
-			each->as_argument ? "" : "warning: ",
-			mark != NULL ? mark : "{}",
-			mark != NULL ? ""
-				     : "; if {} is the script's own, add -I @ "
-				       "and write @ for the job");
-		if (each->as_argument)
-			return KV_EUSAGE;
-		program_complain();
-	} else if (passes_job_to_shell(each, argv)) {
-		warn("su, runuser, script and ssh pass their command to a "
-		     "shell, where a job's text runs as code");
-	} else if (job_is_script_name(each, argv)) {
-		warn("the job will be $0 of the script, not $1: write sh after "
-		     "the script");
+			       each->placeholder);
+	if (each->placeholder == NULL && has_placeholder(each, *argv))
+		return refuse(*argv, "the command's name is not replaced: "
+				     "write env before it");
+	while (r == 0 && *++argv != NULL) {
+		r = check_word(each, *argv, is_script);
+		if (r == 0 && is_script)
+			r = check_script_name(each, argv, is_appended);
+		is_script = (is_script && **argv == '-') ||
+			    find(SCRIPT_OPTION, *argv) != NULL;
 	}
-	if (mark == NULL && has_unknown_placeholder(argv))
-		warn("only {}, {.}, {/} and {/.} are replaced; other "
-		     "placeholders are passed on as text");
-	return 0;
+	return r;
 }
 
 /* False: the arguments would be too long. */
@@ -247,7 +214,7 @@ static bool expand(const struct each *each, const char *word, struct slice job,
 int arguments_fill(const struct each *each, struct slice job,
 		   struct buf *memory, char ***argv)
 {
-	const char *option = each->as_argument ? "--arg" : "-I";
+	const char *option = each->placeholder != NULL ? "-I" : "--arg";
 	char **given = *argv, *text;
 	size_t n = 1, table;
 

@@ -103,7 +103,7 @@ static int run_job(const struct each *each, kv *db, const struct guard *guard,
 	struct buf memory = {0};
 	int status = STATUS_CANNOT, r = run_set_environment(each->lock);
 
-	if (r == 0 && (each->placeholder != NULL || each->as_argument))
+	if (r == 0 && each->as_argument)
 		r = arguments_fill(each, job_text(each), &memory,
 				   &command->argv);
 	if (r == 0)
@@ -111,14 +111,6 @@ static int run_job(const struct each *each, kv *db, const struct guard *guard,
 				     guard);
 	else
 		program_complain();
-	if (each->placeholder != NULL &&
-	    lseek(command->input, 0, SEEK_CUR) > 0 &&
-	    !atomic_exchange(&each->tally->has_warned, true)) {
-		err_set(0, "warning: the command has also read the job from "
-			   "standard input; use --arg in place of -I to "
-			   "prevent that");
-		program_complain();
-	}
 	command->argv = argv;
 	buf_release(&memory);
 	return status;
@@ -289,7 +281,7 @@ int each_status(const struct each *each)
 {
 	const struct tally *tally = each->tally;
 
-	if (tally->given_up != 0 && each->strict)
+	if (tally->given_up != 0)
 		return 1;
 	if (tally->draining)
 		return 0;

@@ -118,7 +118,7 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 		{"nonblock", 0, NULL, "the same as --no-wait",
 		 .given = &h->no_wait},
 		{"keep-env", 0, NULL,
-		 "do not pass -d or -a on to COMMAND in KV_DIR or KV_ADDR",
+		 "do not set KV_DIR or KV_ADDR for COMMAND",
 		 .given = &h->keeps_env},
 		{"wait", 'w', "SECONDS",
 		 is_queue ? "wait at most this long; a worker without SECONDS "
@@ -141,7 +141,7 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 		{"dead", 0, "PREFIX",
 		 "where jobs are moved when they are given up",
 		 .given = for_worker, .slice = &h->queue.dead,
-		 .take = take_dead, .selects = true, .commands = "work retry"},
+		 .take = take_dead, .commands = "work retry"},
 		{0},
 	};
 
@@ -223,24 +223,6 @@ static int identify(struct holder *h, struct buf *holder, struct guard *guard)
 	return buf_failed(holder) ? err_set(KV_ENOMEM, "out of memory") : r;
 }
 
-/* In the command's environment. */
-static int name_store(const struct holder *h)
-{
-	const char *variable = open_overridden_variable(&h->where);
-
-	if (h->keeps_env)
-		return open_tell_others(&(struct kv_options){0});
-	if (variable != NULL && h->each.number == 0) {
-		err_set(0,
-			"warning: the command gets the store of %s in place of "
-			"%s=%s; add --keep-env to leave it its own",
-			h->where.dir != NULL ? "-d" : "-a", variable,
-			getenv(variable));
-		program_complain();
-	}
-	return open_tell_others(&h->where);
-}
-
 /* An import keeps a server from starting. That is part of the wait for the
  * lock. */
 static int open_store(struct holder *h, kv **db)
@@ -288,7 +270,8 @@ static int run(void *arg)
 	if (r == 0)
 		r = guard_start(&h->where, lock, &guard);
 	if (r == 0)
-		r = name_store(h);
+		r = open_tell_others(h->keeps_env ? &(struct kv_options){0}
+						  : &h->where);
 	if (r != 0) {
 		if (lock->queue == NULL ||
 		    !atomic_exchange(&h->each.tally->complained, true))

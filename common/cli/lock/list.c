@@ -11,6 +11,7 @@
 #include "fs/flags.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
+#include "txn/name.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -258,7 +259,7 @@ struct job_listing {
 	kv *db;
 	struct out *out;
 	unsigned flags;
-	bool has_prefix;
+	struct slice prefix;
 	int result; /* becomes 0 with the first line, or the damage */
 };
 
@@ -288,11 +289,13 @@ static void print_job(struct job_listing *l, struct item job,
 	const struct item *item = &job;
 	char facts[FACTS_MAX];
 
+	if (l->flags & LIST_NAME && !name_covers(l->prefix, job.key))
+		return;
 	if (!forget_dead_holder(l->db, &job, facts))
 		return;
 	if (item->damaged || (value != NULL && value->damaged)) {
 		l->result = client_damaged(item);
-	} else if (is_shown(item, l->has_prefix)) {
+	} else if (is_shown(item, l->prefix.len != 0)) {
 		(l->flags & LIST_JSON ? print_json : print_line)(&l->out->buf,
 								 item, value);
 		l->result = l->result == KV_ENOTFOUND ? 0 : l->result;
@@ -349,7 +352,7 @@ int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, struct out *out)
 		.range.prefix = prefix,
 		.job.action = JOB_LIST,
 	};
-	struct job_listing l = {db, out, flags, prefix.len != 0, KV_ENOTFOUND};
+	struct job_listing l = {db, out, flags, prefix, KV_ENOTFOUND};
 	struct arena memory = {0};
 	struct reply reply, page;
 	int r = 0;

@@ -11,6 +11,7 @@
 #include "cli/human.h"
 #include "cli/lock/parts.h"
 #include "client/client.h"
+#include "txn/name.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -25,26 +26,39 @@ static uint64_t count_ended(const struct tally *tally)
 	return tally->done + tally->given_up;
 }
 
+struct job_count {
+	const struct client_queue *queue;
+	uint64_t n;
+};
+
+static int count_job(void *arg, const struct item *item)
+{
+	struct job_count *c = arg;
+
+	c->n += c->queue->nested || name_has_job(c->queue->prefix, item->key);
+	return 0;
+}
+
 /* Others may add jobs and run them. Signals wait meanwhile, hence the timeout.
  */
 static void count_jobs(struct queue_meter *m, const struct each *each)
 {
-	const struct request req = {.op = OP_COUNT,
-				    .range.prefix = each->lock->queue->prefix,
-				    .has_range = true};
+	struct job_count jobs = {.queue = each->lock->queue};
+	const struct range keys = {.prefix = jobs.queue->prefix,
+				   .keys_only = true};
 	struct kv_options where = *each->where;
 	uint64_t began_ms = clock_monotonic_ms(),
 		 ended = count_ended(each->tally), took_ms;
-	struct reply reply;
 	kv *db = NULL;
 
 	where.server_only = where.create = false;
 	where.read_only = true;
 	where.timeout_ms = 2 * COUNT_MS;
-	m->has_total =
-		kv_open(&db, &where) == 0 && client_ask(db, &req, &reply) == 0;
+	m->has_total = kv_open(&db, &where) == 0 &&
+		       client_scan(db, &keys, SCAN_DAMAGED | SCAN_INTERLEAVED,
+				   count_job, NULL, &jobs) == 0;
 	if (m->has_total)
-		m->total = ended + reply.count;
+		m->total = ended + jobs.n;
 	kv_close(db);
 	took_ms = clock_monotonic_ms() - began_ms;
 	m->count_ms = began_ms + MAX(COUNT_MS, COUNT_PART * took_ms);

@@ -90,7 +90,6 @@ struct tally {
 	_Atomic bool ran;      /* a job has */
 	_Atomic int failed;    /* the status of the last one that failed */
 	_Atomic uint64_t done, failures, given_up;
-	_Atomic bool has_warned; /* that -I also passes the job as input */
 	_Atomic bool remain; /* jobs, when the last worker gave up waiting */
 	_Atomic bool complained; /* about an error that each of them gets */
 	_Atomic bool told;	 /* `why` is set */
@@ -102,14 +101,14 @@ struct each {
 	const struct kv_options *where;
 	struct client_lock *lock; /* of a queue */
 	const char *placeholder;  /* for the job, in the arguments; or NULL */
-	bool as_argument;	  /* --arg */
+	bool as_argument;	  /* --arg, -I or --embed */
+	bool embeds, as_input;	  /* --embed, --stdin */
 	bool shows_progress;
 	bool is_watched;		 /* its messages end up on a terminal */
 	bool gives_up_on[UINT8_MAX + 1]; /* by exit status */
 	uint64_t wait_ms;
-	int idle;    /* the exit status if there was nothing to do */
-	bool strict; /* exit 1 if a job was given up */
-	bool quiet;  /* do not report why no job was available */
+	int idle;   /* the exit status if there was nothing to do */
+	bool quiet; /* do not report why no job was available */
 	int drain_signal;
 	bool has_drain;		  /* --drain was given */
 	unsigned workers, number; /* how many, and which one this is */
@@ -134,7 +133,7 @@ int each_status(const struct each *each);
 
 /* ---- arguments.c ---- */
 
-/* Refuses, or warns of, a command that would not get its jobs safely. */
+/* KV_EUSAGE for a command that would not get its jobs safely. */
 int arguments_check(const struct each *each, char *const *argv);
 /* Replaces *argv by the words for that job, which are in `memory`. */
 int arguments_fill(const struct each *each, struct slice job,
@@ -174,7 +173,8 @@ int lock_list_open(kv **db, const struct kv_options *where);
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
 
-enum list_flag { LIST_JSON = 1, LIST_VALUES = 2 };
+/* LIST_NAME: only the keys that name_covers() accepts. */
+enum list_flag { LIST_JSON = 1, LIST_VALUES = 2, LIST_NAME = 4 };
 
 /* Writes a JSON object for each such lock and job; or a line with its key,
  * state, attempts and last exit status. Errors as above. */

@@ -40,6 +40,7 @@ struct following {
 	struct buf due;	  /* the cursor to be saved then; empty: not yet */
 	bool is_open;	  /* the last line had a "+" */
 	bool is_listing;  /* a reset has not reached its cursor yet */
+	bool has_resumed; /* from a position, which a reset abandons */
 	bool lacks_times; /* and that was reported */
 	/* The last position, if it has not been printed. */
 	struct buf skipped_cursor;
@@ -55,7 +56,8 @@ struct following {
 
 /* ---- lines ---- */
 
-static void write_json(struct buf *out, const struct reply *change)
+static void write_json(struct buf *out, const struct reply *change,
+		       bool has_resumed)
 {
 	size_t from = out->len;
 
@@ -64,6 +66,8 @@ static void write_json(struct buf *out, const struct reply *change)
 	if (change->committed_ms != 0)
 		buf_printf(out, ",\"committed_ms\":%" PRIu64,
 			   change->committed_ms);
+	if (has_resumed && change->change == KV_CHANGE_RESET)
+		buf_append_str(out, ",\"resumed\":true");
 	buf_append_str(out, "}\n");
 	record_escape_json(out, from);
 }
@@ -116,7 +120,7 @@ static void write_line(struct buf *out, const struct reply *change,
 static void write_change(struct following *f, const struct reply *change)
 {
 	if (f->job->json)
-		write_json(&f->out->buf, change);
+		write_json(&f->out->buf, change, f->has_resumed);
 	else
 		write_line(&f->out->buf, change, f->job);
 	f->news = true;
@@ -319,6 +323,7 @@ static int follow(kv **db, struct following *f)
 			       &position);
 	if (position.len != 0)
 		what.after = position.data;
+	f->has_resumed = what.after != NULL;
 	if (r == 0)
 		r = f->job->once ? catch_up(db, &what, f)
 				 : subscribe(*db, &what, f);

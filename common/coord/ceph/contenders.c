@@ -166,8 +166,9 @@ static struct job_cursor *cursor_of(struct bid *b, bool wanted)
 {
 	struct waiters *t = &b->c->waiters;
 	struct slice prefix = b->task.req->range.prefix;
-	struct wait_queue *q = wanted ? waiters_get(t, WAIT_PREFIX, prefix)
-				      : waiters_find(t, WAIT_PREFIX, prefix);
+	enum wait_kind kind = wait_kind_of_queue(b->task.req);
+	struct wait_queue *q = wanted ? waiters_get(t, kind, prefix)
+				      : waiters_find(t, kind, prefix);
 
 	if (q != NULL && q->cursor == NULL && wanted &&
 	    (q->cursor = job_cursor_new()) != NULL) {

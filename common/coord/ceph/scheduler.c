@@ -258,7 +258,10 @@ static int survey(struct job *job, const struct request *req)
 	if (req->lock.len != 0)
 		note_tag(&s, key_tag(req->lock));
 	if (req->op == OP_PUSH) {
-		note_prefix(&s, req->changes->key);
+		size_t n = request_restores_jobs(req) ? req->nchanges : 1;
+
+		for (size_t i = 0; i < n; i++)
+			note_prefix(&s, req->changes[i].key);
 	} else if (req->op == OP_LOCK || req->op == OP_UNLOCK) {
 		note_tag(&s, key_tag(req->changes->key));
 	} else if (req->op == OP_TAKE) {

@@ -69,7 +69,7 @@ void json_change_reply(struct buf *out, const struct reply *reply,
 /* Reads an object with those members, and ignores any others. Otherwise as
  * json_reply_parse(), but invalid input is KV_EDATA. */
 int json_change_parse(struct arena *a, struct slice line, uint64_t now_ms,
-		      struct reply *change);
+		      struct reply *change, bool *has_resumed);
 
 /* The client's side: appends the request as a line with its LF, without "id".
  * `reply_max` does not travel. Deadlines travel as times to live, for clocks
@@ -103,6 +103,9 @@ int json_reply_parse(struct arena *a, struct slice line, enum op op,
  * database: see json_part.h. Otherwise as json_request_parse(). */
 int json_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
 		      struct change *out);
+/* The same with "due_ms"; see change_due_ms(). */
+int json_dump_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
+			   struct change *out);
 
 /* Appends a group of a search as an object, with its sum unless that is NULL. A
  * number that is too long for the protocol becomes a string. */

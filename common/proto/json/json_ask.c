@@ -69,13 +69,14 @@ static void write_condition(struct buf *out, const struct change *c)
 	}
 }
 
-static void write_item(struct buf *out, const struct change *c, uint64_t now_ms)
+static void write_item(struct buf *out, const struct change *c, bool is_job,
+		       uint64_t now_ms)
 {
 	struct part part;
 
-	if (c->kind == CHANGE_SET && c->condition == KV_ALWAYS && !c->part &&
-	    c->expires_ms == 0 && c->vector.len == 0 && json_is_text(c->key) &&
-	    json_is_text(c->value)) {
+	if (!is_job && c->kind == CHANGE_SET && c->condition == KV_ALWAYS &&
+	    !c->part && c->expires_ms == 0 && c->vector.len == 0 &&
+	    json_is_text(c->key) && json_is_text(c->value)) {
 		buf_append_char(out, '[');
 		json_write_string(out, c->key);
 		buf_append_char(out, ',');
@@ -93,6 +94,8 @@ static void write_item(struct buf *out, const struct change *c, uint64_t now_ms)
 		LITERAL(out, ",\"delete\":true");
 	write_ttl_member(out, c, now_ms);
 	write_condition(out, c);
+	if (is_job)
+		buf_printf(out, ",\"due_ms\":%" PRIu64, c->due_ms);
 	buf_append_char(out, '}');
 }
 
@@ -103,7 +106,7 @@ static void write_items(struct buf *out, const struct request *req,
 	for (size_t i = 0; i < req->nchanges; i++) {
 		if (i != 0)
 			buf_append_char(out, ',');
-		write_item(out, &req->changes[i], now_ms);
+		write_item(out, &req->changes[i], req->op == OP_PUSH, now_ms);
 	}
 	buf_append_char(out, ']');
 	if (req->has_range)
@@ -224,6 +227,8 @@ static void write_job(struct buf *out, const struct job_options *job)
 		buf_printf(out, ",\"tries\":%" PRIu32, job->tries);
 	if (job->dead.len != 0)
 		write_member(out, "dead", job->dead);
+	if (job->nested)
+		LITERAL(out, ",\"nested\":true");
 	if (job->end == JOB_EXITED)
 		buf_printf(out, ",\"status\":%u", job->status);
 	if (job->end == JOB_DIED)
@@ -333,7 +338,8 @@ void json_request_write(struct buf *out, const struct request *req,
 		write_condition(out, &req->changes[0]);
 		break;
 	case OP_PUSH:
-		write_push(out, req, now_ms);
+		(request_restores_jobs(req) ? write_items
+					    : write_push)(out, req, now_ms);
 		break;
 	case OP_DELETE:
 		write_delete(out, req);

@@ -347,7 +347,7 @@ static int read_change(const struct json_fields *f, uint64_t now_ms,
 }
 
 int json_change_parse(struct arena *a, struct slice line, uint64_t now_ms,
-		      struct reply *change)
+		      struct reply *change, bool *has_resumed)
 {
 	struct json_fields f;
 	int code = json_fields_read(&f, a, line, true);
@@ -355,6 +355,8 @@ int json_change_parse(struct arena *a, struct slice line, uint64_t now_ms,
 	*change = (struct reply){.op = OP_FOLLOW};
 	if (code == 0)
 		code = read_change(&f, now_ms, change);
+	if (code == 0)
+		code = json_field_bool(&f, FIELD_RESUMED, has_resumed);
 	if (code != 0 || change->change == KV_CHANGE_NONE ||
 	    change->change == KV_CHANGE_RESET)
 		return code;

@@ -98,6 +98,25 @@ static int new_changes(struct parse *p, size_t n)
 }
 
 /* [key, value], or an object. */
+/* As json_record_read(), but a string may be a delayed job. */
+static int read_job_record(struct json_fields *f, uint64_t now_ms,
+			   struct change *out)
+{
+	uint64_t due_ms = 0;
+	int code = json_field_count(f, FIELD_DUE_MS, &due_ms);
+
+	f->have &= ~FIELD_BIT(FIELD_DUE_MS);
+	if (code == 0)
+		code = json_record_read(f, now_ms, out);
+	if (code != 0 || due_ms == 0)
+		return code;
+	if (out->kind != CHANGE_SET || out->part || out->condition != KV_ALWAYS)
+		return err_set(KV_EDATA, "'due_ms' requires a string value and "
+					 "no condition");
+	out->due_ms = due_ms;
+	return 0;
+}
+
 static int read_item(struct parse *p, struct json_list *l, struct change *out)
 {
 	static const enum json_field pair[] = {FIELD_KEY, FIELD_VALUE};
@@ -124,6 +143,8 @@ static int read_item(struct parse *p, struct json_list *l, struct change *out)
 					   "a pair must be two strings, key "
 					   "and value");
 	}
+	if (code == 0 && p->req->op == OP_PUSH)
+		return read_job_record(&f, p->now_ms, out);
 	return code ? code : json_record_read(&f, p->now_ms, out);
 }
 
@@ -217,11 +238,38 @@ static int read_values(struct parse *p)
 	return code;
 }
 
+static int read_due_jobs(struct parse *p)
+{
+	struct request *req = p->req;
+	int code = json_fields_only(&p->f,
+				    ~(FIELD_BIT(FIELD_PREFIX) | VALUE | VECTOR |
+				      FIELD_DEADLINE | FIELD_BIT(FIELD_DELAY) |
+				      FIELD_BIT(FIELD_VALUES)),
+				    0, "'push' with 'items'");
+
+	req->delay_ms = DELAY_UNTIL_DUE;
+	if (code == 0)
+		code = read_items(p);
+	if (code == 0 && (req->nchanges == 0 || req->nchanges > DUE_JOBS_MAX))
+		return err_set(KV_EDATA, "'push' takes 1 to %u items",
+			       DUE_JOBS_MAX);
+	for (size_t i = 0; code == 0 && i < req->nchanges; i++)
+		if (change_due_ms(&req->changes[i]) == 0)
+			code = err_set(KV_EDATA, "each item needs 'due_ms'");
+	return code;
+}
+
 static int read_push(struct parse *p)
 {
 	struct slice *key;
-	int code = read_set(p);
+	int code;
 
+	if (json_field_given(&p->f, FIELD_ITEMS))
+		return read_due_jobs(p);
+	code = json_fields_only(&p->f, p->f.have, FIELD_BIT(FIELD_PREFIX),
+				"'push'");
+	if (code == 0)
+		code = read_set(p);
 	if (code != 0)
 		return code;
 	key = &p->req->changes[0].key;
@@ -328,6 +376,8 @@ static int read_job(struct parse *p)
 				    &status);
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_DIED, &died);
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_NESTED, &job->nested);
 	if (code == 0 &&
 	    exited + died + json_field_given(&p->f, FIELD_IF_VERSION) > 1)
 		code = err_set(KV_EDATA, "'status', 'died' and 'if_version' "
@@ -526,8 +576,8 @@ static const struct op_rule {
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
 	{OP("push"),
 	 PREFIX | VALUE | VECTOR | FIELD_DEADLINE | WRITE |
-		 FIELD_BIT(FIELD_DELAY) | FIELD_BIT(FIELD_VALUES),
-	 PREFIX, read_push, OP_PUSH, 0},
+		 FIELD_BIT(FIELD_DELAY) | FIELD_BIT(FIELD_VALUES) | ITEMS,
+	 0, read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
 	{OP("bulk_set"), ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE,
 	 ITEMS, read_items, OP_BULK_SET, 0},
@@ -558,12 +608,12 @@ static const struct op_rule {
 	 KEY | PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | TOKEN |
 		 FIELD_BIT(FIELD_IF_VERSION) | FIELD_BIT(FIELD_STATUS) |
 		 FIELD_BIT(FIELD_DIED) | FIELD_BIT(FIELD_HOLD) |
-		 FIELD_BIT(FIELD_TRIES),
+		 FIELD_BIT(FIELD_TRIES) | FIELD_BIT(FIELD_NESTED),
 	 VALUE, read_unlock, OP_UNLOCK, 0},
 	{OP("take"),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) |
 		 FIELD_BIT(FIELD_IF) | FIELD_BIT(FIELD_TRIES) |
-		 FIELD_BIT(FIELD_DEAD),
+		 FIELD_BIT(FIELD_DEAD) | FIELD_BIT(FIELD_NESTED),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_TAKE, 0},
 	{OP("locks"),
 	 PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT) |
@@ -754,4 +804,13 @@ int json_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
 	int code = json_fields_read(&f, a, line, false);
 
 	return code ? code : json_record_read(&f, now_ms, out);
+}
+
+int json_dump_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
+			   struct change *out)
+{
+	struct json_fields f;
+	int code = json_fields_read(&f, a, line, false);
+
+	return code ? code : read_job_record(&f, now_ms, out);
 }

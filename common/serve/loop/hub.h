@@ -51,11 +51,13 @@ TAILQ_HEAD(follower_list, follower);
 #define HUB_STORE_MAX ((size_t)64 << 20)
 
 struct hub_options {
-	size_t max_line;     /* bytes of one request */
-	size_t max_reply;    /* bytes of the values in one reply */
-	size_t max_waiting;  /* see HUB_STORE_MAX */
-	size_t max_clients;  /* connections above are refused; excess.h */
-	uint64_t stall_ms;   /* patience with silent clients; quota.h */
+	size_t max_line;    /* bytes of one request */
+	size_t max_reply;   /* bytes of the values in one reply */
+	size_t max_waiting; /* see HUB_STORE_MAX */
+	size_t max_clients; /* connections above are refused; excess.h */
+	uint64_t stall_ms;  /* patience with silent clients; quota.h */
+	struct accounts
+		*accounts;   /* of local clients; NULL: all are admitted */
 	bool only_near;	     /* requests from other machines are refused */
 	bool only_encrypted; /* those that are not are refused from there */
 };

@@ -25,6 +25,7 @@
 #include "serve/metrics/timings_report.h"
 #include "serve/node/node.h"
 #include "serve/node/peer_session.h"
+#include "serve/os/accounts.h"
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
@@ -640,6 +641,20 @@ static bool choose_protocol(struct session *s, struct slice *input)
 	/* Nodes prove themselves. */
 	if (s->transport.origin == TRANSPORT_REMOTE && !p->protocol->framed)
 		why = hub_refuses_far(s->hub, s->transport.tls != NULL);
+	if (s->transport.origin == TRANSPORT_LOCAL && !p->protocol->framed &&
+	    s->hub->options.accounts != NULL) {
+		/* Probes and metrics reveal no keys. */
+		enum http_start http =
+			is_on_sentinel_port(s) ? HTTP_NO : http_sniff(*input);
+
+		if (http == HTTP_NO)
+			why = accounts_refuse(s->hub->options.accounts,
+					      s->transport.fd);
+		else
+			p->protocol = http == HTTP_YES ? &protocol_http : NULL;
+		if (p->protocol == NULL)
+			return false;
+	}
 	if (why != NULL) {
 		if (http_sniff(*input) == HTTP_YES)
 			http_write_refusal(&s->transport.out, *input, KV_EPERM,

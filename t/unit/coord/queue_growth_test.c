@@ -260,7 +260,7 @@ static void many_new_jobs_before_the_locked_ones_keep_their_order(void)
 	CHECK_INT(take("a"), NO_JOB);
 	for (int i = 0; i < 5000; i++)
 		change_job(i * 7919 % 5000, true);
-	q = waiters_find(&locks.waiters, WAIT_PREFIX, slice_str("j:"));
+	q = waiters_find(&locks.waiters, WAIT_JOBS, slice_str("j:"));
 	CHECK(index_count(q->cursor->marks) < 2000);
 	for (int i = 0; i < 5000; i++) {
 		CHECK_INT(take("a"), i);

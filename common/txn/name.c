@@ -1,0 +1,131 @@
+/*
+ * name.c - see name.h. ops/push.c generates the keys of jobs, and ops/job.c
+ * appends ".SERIAL" to a dead letter whose key is taken.
+ */
+#include "txn/name.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <utf8proc.h>
+
+/* A million consecutive serial numbers differ only in these. */
+#define LOW_DIGITS 6u
+
+static char last_byte(struct slice s)
+{
+	assert(s.len != 0);
+	return s.data[s.len - 1];
+}
+
+static struct slice without_end(struct slice s, size_t n)
+{
+	assert(n <= s.len);
+	return slice_of(s.data, s.len - n);
+}
+
+size_t name_trailing_digits(struct slice s)
+{
+	size_t n = 0;
+
+	while (n < s.len && isdigit((unsigned char)s.data[s.len - 1 - n]))
+		n++;
+	return n;
+}
+
+bool name_is_bare(struct slice name)
+{
+	const uint8_t *bytes = (const uint8_t *)name.data;
+	utf8proc_category_t category;
+	utf8proc_int32_t c;
+	size_t at;
+
+	if (name.len == 0)
+		return false;
+	at = name.len - 1;
+	if (bytes[at] < 0x80)
+		return isalnum(bytes[at]) != 0;
+	while (at > 0 && (bytes[at] & 0xc0) == 0x80)
+		at--;
+	if (utf8proc_iterate(bytes + at, (utf8proc_ssize_t)(name.len - at),
+			     &c) != (utf8proc_ssize_t)(name.len - at))
+		return false;
+	category = utf8proc_category(c); /* letters, marks, then numbers */
+	return category >= UTF8PROC_CATEGORY_LU &&
+	       category <= UTF8PROC_CATEGORY_NO;
+}
+
+static struct slice without_dead_serials(struct slice s)
+{
+	while (s.len > SERIAL_DIGITS &&
+	       name_trailing_digits(s) == SERIAL_DIGITS &&
+	       s.data[s.len - SERIAL_DIGITS - 1] == '.')
+		s.len -= SERIAL_DIGITS + 1;
+	return s;
+}
+
+/* What stands before the serial numbers at its end; all of it if it has none.
+ */
+static struct slice without_serials(struct slice s)
+{
+	const struct slice last = slice_str(LAST_CHARACTER);
+	size_t digits = name_trailing_digits(s);
+
+	if (digits == 0 || digits % SERIAL_DIGITS != 0)
+		return s;
+	s.len -= digits;
+	if (s.len != 0 && last_byte(s) == '~')
+		return without_end(s, 1);
+	if (s.len >= last.len &&
+	    slice_eq(slice_from(s, s.len - last.len), last))
+		return without_end(s, last.len);
+	return s;
+}
+
+bool name_covers(struct slice name, struct slice key)
+{
+	struct slice rest;
+
+	assert(slice_has_prefix(key, name));
+	if (!name_is_bare(name))
+		return true;
+	rest = without_dead_serials(slice_from(key, name.len));
+	return without_serials(rest).len == 0 ||
+	       (rest.len < SERIAL_DIGITS &&
+		name_trailing_digits(rest) == rest.len);
+}
+
+/* A serial number starts with 0 until the store is restored from a dump. Then
+ * it resembles a time in microseconds, so the separator has to match as well.
+ */
+static bool is_nested(struct slice queue, struct slice rest)
+{
+	struct slice job = without_dead_serials(rest), stem;
+
+	if (last_byte(queue) == '.' && name_trailing_digits(job) == 0)
+		job = rest; /* the dot was a separator */
+	stem = without_serials(job);
+	return stem.len != 0 && stem.len != job.len && !name_is_bare(stem) &&
+	       (last_byte(stem) == last_byte(queue) ||
+		job.data[job.len - name_trailing_digits(job)] == '0');
+}
+
+bool name_has_job(struct slice queue, struct slice key)
+{
+	if (name_is_bare(queue) || queue.len == 0)
+		return name_covers(queue, key);
+	return !is_nested(queue, slice_from(key, queue.len));
+}
+
+struct slice name_foreign_range(struct slice queue, struct slice key)
+{
+	size_t at = queue.len;
+
+	if (name_trailing_digits(slice_from(key, at)) >= SERIAL_DIGITS)
+		return without_end(key, LOW_DIGITS);
+	while (at < key.len && isdigit((unsigned char)key.data[at]))
+		at++;
+	if (!name_is_bare(queue) || at == key.len ||
+	    strchr(".~" LAST_CHARACTER, key.data[at]) != NULL)
+		return slice_of(NULL, 0);
+	return slice_of(key.data, at + 1);
+}

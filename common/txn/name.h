@@ -1,0 +1,38 @@
+/*
+ * name.h - which keys belong to a name, such as that of a queue.
+ *
+ * A name that ends in punctuation, or is empty, is a prefix. A bare name ends
+ *in a letter or digit, and covers only itself and its numbered keys:
+ *
+ *	name	covers			but not
+ *	job:	job:1, job:x:y
+ *	job	job, job17, jobSERIAL	job:1, job-config, jobless
+ *	job1	job1SERIAL		job10SERIAL
+ */
+#ifndef TXN_NAME_H
+#define TXN_NAME_H
+
+#include "base/slice.h"
+
+/* The length of the serial number at the end of a generated key. */
+#define SERIAL_DIGITS 16u
+
+/* Before a serial number, '~' or this (U+10FFFF) sorts it after other keys. */
+#define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
+
+bool name_is_bare(struct slice name);
+
+/* `key` begins with `name` in all of these. */
+bool name_covers(struct slice name, struct slice key);
+
+/* Whether a worker on the queue runs the key: the name covers it, and it is no
+ * generated key of a nested queue, as print:colour:SERIAL is in print:. */
+bool name_has_job(struct slice queue, struct slice key);
+
+/* For a key that is no job: a prefix of it whose keys a scan can skip, because
+ * they are numbered alike or have another name. Empty if there is none. */
+struct slice name_foreign_range(struct slice queue, struct slice key);
+
+size_t name_trailing_digits(struct slice s);
+
+#endif
