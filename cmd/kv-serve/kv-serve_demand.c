@@ -140,9 +140,6 @@ int demand_serve(struct server_options *o, char *log_file)
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	unsetenv("NOTIFY_SOCKET"); /* it is the client's */
-	/* Nobody may connect until the socket has the directory's permissions.
-	 */
-	umask(umask(077) | 022);
 	r = daemon_split(&daemon, -1, &is_parent, &status);
 	if (is_parent) /* a client retries if the server was killed */
 		return r == 0 ? status : program_fail(r);

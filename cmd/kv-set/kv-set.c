@@ -206,7 +206,7 @@ static void add_write_options(struct job *job)
 		 .text = &job->vector, .reads_input = true},
 		{"add", 0, "N", "add N to the number under KEY, and print it",
 		 .given = &job->modes[ADD], .number = &job->by,
-		 .min = INT64_MIN},
+		 .min = INT64_MIN, .selects = true},
 		{"append", 0, NULL, "append VALUE to the value of KEY",
 		 .given = &job->modes[APPEND]},
 		{"touch", 0, NULL,

@@ -13,7 +13,7 @@ void options_add_database(struct options *o, struct database *db)
 	const struct option_row rows[] = {
 		{"db", 0, "N", "use database N of Redis's SELECT (0 to 15)",
 		 .given = &db->chosen, .small = &db->number,
-		 .max = DATABASES - 1},
+		 .max = DATABASES - 1, .selects = true},
 		{0},
 	};
 

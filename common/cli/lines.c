@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "cli/records.h"
+#include "proto/json/json.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -47,18 +48,25 @@ static bool follows_drive(struct slice text, const char *p)
 	       (isalnum((unsigned char)p[2]) || (signed char)p[2] < 0);
 }
 
+/* Adjacent octal escapes show binary data, which has drive letters by chance.
+ */
 const char *line_find_unescaped(struct slice text)
 {
-	const char *p = text.data, *end = p + text.len;
+	const char *p = text.data, *end = p + text.len, *path = NULL;
+	bool is_binary = false;
 
 	while ((p = memchr(p, '\\', (size_t)(end - p))) != NULL) {
 		size_t len = own_escape(p, end);
 
-		if (len == 0 || follows_drive(text, p))
+		if (len == 0)
 			return p;
+		if (path == NULL && follows_drive(text, p))
+			path = p;
 		p += len;
+		is_binary |= len == 4 && p < end && *p == '\\' &&
+			     own_escape(p, end) == 4;
 	}
-	return NULL;
+	return is_binary ? NULL : path;
 }
 
 /* JSON has no control characters in strings, so unescaping has broken it. */
@@ -67,7 +75,7 @@ bool line_is_broken_json(struct slice text)
 	bool in_string = false;
 
 	if (text.len < 2 || (text.data[0] != '{' && text.data[0] != '[') ||
-	    text.data[text.len - 1] != text.data[0] + 2)
+	    text.data[text.len - 1] != text.data[0] + 2 || !json_is_text(text))
 		return false;
 	for (size_t i = 0; i < text.len; i++) {
 		char c = text.data[i];

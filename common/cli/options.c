@@ -315,6 +315,17 @@ static bool next_is_duration(const struct options *o)
 				   parse_duration("", word, 1, 0, &ms) == 0);
 }
 
+static bool is_numeric(const struct option_row *row)
+{
+	return row->number != NULL || row->bytes != NULL || row->small != NULL;
+}
+
+/* A wrapper gives settings such as --timeout, and its caller overrides them. */
+static bool may_override(const struct options *o, const struct option_row *row)
+{
+	return !row->selects && (o->overrides || is_numeric(row));
+}
+
 static int apply(struct options *o, struct option_entry *e, char *arg)
 {
 	const struct option_row *row = &e->row;
@@ -331,7 +342,7 @@ static int apply(struct options *o, struct option_entry *e, char *arg)
 	if (arg == NULL)
 		return row->take != NULL ? row->take(e->context, NULL) : 0;
 	r = check_argument(o, row, arg);
-	if (r == 0 && !row->repeats && (row->selects || !o->overrides))
+	if (r == 0 && !row->repeats && !may_override(o, row))
 		r = check_repetition(e, arg, second);
 	if (r != 0)
 		return r;
@@ -343,7 +354,7 @@ static int apply(struct options *o, struct option_entry *e, char *arg)
 		*row->second = slice_str(second);
 	if (row->rest != NULL)
 		r = store_rest(o, arg, row->rest);
-	if (row->number != NULL || row->bytes != NULL || row->small != NULL)
+	if (is_numeric(row))
 		r = store_number(row, arg);
 	return r == 0 && row->take != NULL ? row->take(e->context, arg) : r;
 }

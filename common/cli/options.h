@@ -50,7 +50,7 @@ struct option_row {
 	int64_t min, max; /* of a number; a `max` of 0 is INT64_MAX */
 	bool optional; /* the next word is its argument if it is a duration */
 	bool repeats;  /* it may be given again, with another argument */
-	bool selects;  /* data: not even under options.overrides */
+	bool selects; /* data, so a second argument never overrides the first */
 	bool reads_input; /* its FILE may be "-" */
 	/* A release accepted abbreviations of at least this length, which newer
 	 * options would make ambiguous. */
@@ -66,9 +66,9 @@ struct options {
 	const char *command; /* the subcommand, or NULL */
 	bool has_command;    /* argv[1] is that, and is skipped */
 	bool stops;	     /* the first operand ends the options */
-	bool overrides;	     /* a repeated option replaces the earlier one */
-	bool reads_input;    /* an operand may be "-" */
-	bool t_is_timeout;   /* a release took --t for --timeout */
+	bool overrides;	   /* also a text replaces that of an earlier option */
+	bool reads_input;  /* an operand may be "-" */
+	bool t_is_timeout; /* a release took --t for --timeout */
 	/* Takes operands as they come, with the context of the first row. */
 	int (*operand)(void *context, char *word);
 

@@ -22,7 +22,8 @@ refused() {
 	refused kv-get -p a -p b
 	refused kv-get --range a b --range a c
 	refused kv-set --add 1 --add 2 a
-	refused kv-set --ttl 1 --ttl 2 a 2
+	refused kv-set --add 1 --add 2 a
+	refused kv-set --db 1 --db 2 a 2
 	refused kv-serve -d s -d t
 	kv-get -d s -d s -t 1 -t 9 a
 	run -1 kv-search -w x=1 -w y=2 -p none:

@@ -348,7 +348,9 @@ facts=(server durability CPU kernel 'file system' seed)
 	bench=$!
 	await_requests 2000
 	kill -INT $bench
-	reap $bench
+	status=0
+	reap $bench || status=$?
+	assert_equal $status 130
 	grep -Eq '^run 1: [1-9].* 0 errors, interrupted$' out
 	run -1 grep '^run 2' out
 }

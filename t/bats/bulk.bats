@@ -22,7 +22,7 @@ numbers() {
 }
 
 @test "escapes of vis(3) become the bytes they stand for" {
-	printf '%s\n' 'k\ty	a\\b\nc\000d\377\^A\M-!\s' | kv-set -d s --bulk
+	printf '%s\n' 'k\ty	a\\b\nc\000d\377\^A\M-!\s' | kv-set -d s --bulk --format tsv
 	kv-get -d s $'k\ty' >out
 	printf 'a\\b\nc\000d\377\001\241 ' | cmp - out
 }

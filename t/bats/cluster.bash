@@ -37,7 +37,7 @@ spawn_node() {
 	shift
 	rm -f "$name.ready"
 	mkfifo "$name.ready"
-	setpriv --pdeathsig KILL kv-serve -d "$name" --node "$name" \
+	setpriv --pdeathsig KILL env KV_DIR="$name" kv-serve --node "$name" \
 		--ready-fd 9 "$@" 9>"$name.ready" 2>>"$name.log" 3>&- &
 	pids[$name]=$!
 	servers+=("$!")

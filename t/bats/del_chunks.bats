@@ -75,7 +75,7 @@ long_keys() {
 	long_keys 1130
 	run -65 kv-del --prefix key
 	assert_output --partial 'kv-del --chunk'
-	run -65 kv-set --bulk --replace key <<<$'key1\t1'
+	run -65 kv-set --bulk --replace '' --force <<<$'key1\t1'
 	assert_output --partial 'kv-del --chunk'
 	run -0 redis-cli -p "$port" flushall
 	assert_output --regexp '^ERR too many keys.*kv-del --chunk'
@@ -84,7 +84,7 @@ long_keys() {
 
 	run -0 kv-del --count --chunk 5000 --prefix key1
 	assert_output 242
-	run -0 kv-set --bulk --replace key2 --timeout 30 <<<$'key2\t1'
+	run -0 kv-del --prefix key2 --timeout 30
 	run -0 redis-cli -p "$port" flushdb
 	assert_output OK
 	run -0 kv-get --count

@@ -17,7 +17,7 @@ replace() {
 		shift
 	done
 	kv-get -d s --dump "${options[@]}" >dump
-	run -0 kv-set -d t --bulk --force "${@:2}" dump
+	run "${expected:--0}" kv-set -d t --bulk --force "${@:2}" dump
 }
 
 @test "only a partial dump has version 3, also from an archive" {
@@ -34,11 +34,13 @@ replace() {
 	run -65 kv-set -d t --bulk changed
 }
 
-@test "a --replace that is wider than the dump warns" {
+@test "a --replace that is wider than the dump is refused" {
+	local expected=-2
+
 	replace -p web:a: -- --replace web:
 	assert_output --partial "only the keys with the prefix 'web:a:'"
 	replace -p web:a: -- --replace web: --check-only
-	assert_output --partial 'warning: the dump has only'
+	assert_output --partial 'the dump has only'
 	replace -R web: web:b -- --replace web:
 	assert_output --partial "from 'web:' before 'web:b'"
 	replace -R web:b x -- --replace web:
@@ -50,7 +52,7 @@ replace() {
 	replace --db 2 -p web:a -- --db 3 -p new: --replace new:web:
 	assert_output --partial "of database 2 with the prefix 'web:a'"
 	replace -p $'none"\xff' -- --replace none
-	assert_output --partial 'warning: the dump has only'
+	assert_output --partial 'the dump has only'
 }
 
 @test "a --replace within the dump's range is silent" {

@@ -87,17 +87,21 @@ setup() {
 	[ "$(kv-get k)" = old ]
 }
 
-@test "a script that breaks JSON gets a warning" {
+@test "a script that breaks JSON is refused, unless forced" {
 	for value in '{"a":"x"}' ' ["x"] ' '"x"' $'{}\n["x"]'; do
 		kv-set k "$value"
 		EDITOR='sed -i s/x/y/' run -0 kv-edit k
 		assert_output ''
-		EDITOR='sed -i s/y.//' run -0 kv-edit k
-		assert_output --partial 'no longer JSON'
+		EDITOR='sed -i s/y.//' run -65 kv-edit k
+		assert_output --partial --force
+		[ "$(kv-get k)" = "${value/x/y}" ]
+		EDITOR='sed -i s/y.//' run -0 kv-edit --force k
+		assert_output ''
 		[ "$(kv-get k)" = "${value/x?/}" ]
 	done
-	run -0 kv-edit --default '["x"]' filtered sed 's/x/\n/'
+	run -65 kv-edit --default '["x"]' filtered sed 's/x/\n/'
 	assert_output --partial 'at byte 3'
+	run -1 kv-get filtered
 	run -0 kv-edit --default 5 number echo five
 	assert_output ''
 }
@@ -108,10 +112,10 @@ setup() {
 		kv-set k '[]'
 		run -0 kv-edit k echo "[$value]"
 		assert_output ''
-		run -0 kv-edit k echo "[$value,NaN]"
+		run -65 kv-edit k echo "[$value,NaN]"
 		assert_output --partial 'no longer JSON'
 	done
-	run -0 kv-edit --default '[]' deeper echo "$deep$deep"
+	run -65 kv-edit --default '[]' deeper echo "$deep$deep"
 	assert_output --partial 'cannot be checked'
 }
 

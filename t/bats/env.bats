@@ -220,12 +220,11 @@ export LOG_LEVEL_2='it'\\''s'"
 	assert_output 1
 }
 
-@test "a prefix without its separator gives one warning, and the same names" {
+@test "a prefix without its separator is refused" {
 	printf '%s\t1\n' app/_own app/host app/port | kv-set --bulk
-	run -0 --separate-stderr kv-env -p app printenv _PORT
-	assert_output 1
-	assert_equal "$stderr" \
-		"kv-env: warning: key 'app/_own' sets __OWN, not _OWN: add '/' to the prefix"
+	run -2 kv-env -p app touch ran
+	assert_output --partial separator
+	[ ! -e ran ]
 	run -0 kv-env -p app/ printenv _OWN
 	assert_output 1
 	kv-set --db 2 _own 2

@@ -45,11 +45,11 @@ setup() {
 	done
 }
 
-@test "a value that looks like an option is stored with a warning" {
+@test "a value that looks like an option is refused" {
 	for value in --touch --tou --ttl=1h; do
-		run -0 kv-set -d s k "$value"
-		assert_output --partial "warning: taking '$value' as the value"
-		[ "$(kv-get -d s k)" = "$value" ]
+		run -2 kv-set -d s k "$value"
+		assert_output --partial "'$value' is an option"
+		[ ! -e s ]
 	done
 	for value in -0 -- --other; do
 		run -0 kv-set -d s k "$value"

@@ -174,11 +174,13 @@ hold() {
 	assert_line "$(head -n 1 dump | jq -c '.kv_dump = 3 | .prefix = "a"')"
 	[ "$(token)" -gt "$last" ]
 	kv-set -d old --unique q: x
-	KV_TOKEN_FILE=blind run -0 kv-set -a "$tcp" --bulk < <(kv-get -d old --dump)
-	assert_output --partial 'cannot check whether the dump overwrites jobs'
+	kv-get -d old --dump >dump
+	KV_TOKEN_FILE=blind run -77 kv-set -a "$tcp" --bulk dump
+	assert_output --partial --force
+	KV_TOKEN_FILE=blind run -0 kv-set -a "$tcp" --bulk --force dump
 }
 
-@test "a restore reports each different job that it overwrites" {
+@test "a restore overwrites a different job only if forced" {
 	key=$(kv-set -d old --unique job: old)
 	assert_equal "$(kv-set -d s --unique job: 'Zoë 李雷')" "$key"
 	seq -f $'a:%016.0f\tsame' 600 | tee same | kv-set -d old --bulk
@@ -186,9 +188,11 @@ hold() {
 	kv-set -d old plain old
 	kv-set -d s plain new
 	kv-get -d old --dump >dump
-	run -0 kv-set -d s --bulk dump
-	assert_equal "${#lines[@]}" 1
-	assert_output --partial "overwriting '$key', which has a different value: 'Zoë 李雷'"
+	run -65 kv-set -d s --bulk dump
+	assert_output --partial "'$key'"
+	assert_equal "$(kv-get -d s plain)" new
+	kv-set -d s --bulk --force dump
+	assert_equal "$(kv-get -d s "$key")" old
 	run -0 kv-set -d s --bulk dump
 	assert_output ''
 }

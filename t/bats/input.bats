@@ -59,9 +59,9 @@ saved_as() {
 	assert_output --partial 'compressed with gzip'
 }
 
-@test "a warning does not stop the load, and an error stores nothing" {
-	run -0 kv-set -d s --bulk <<<$'a\tC:\\temp\nb\tD:\\new'
-	assert_output --regexp '^kv-set: warning: line 1 .* --format raw[a-z ]*$'
+@test "unescaped input is refused, and an error stores nothing" {
+	run -65 kv-set -d s --bulk <<<$'a\tC:\\temp\nb\tD:\\new'
+	assert_output --regexp '^kv-set: line 1 .* --format raw'
 	kv-set -d s --bulk --format raw <<<$'a\tC:\\temp'
 	[ "$(kv-get -d s a)" = 'C:\temp' ]
 	run -65 kv-set -d s --bulk --format csv <<<$'a,new\nc,"2'

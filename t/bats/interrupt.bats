@@ -70,10 +70,10 @@ has_no_verdict() {
 @test "kv-bench" {
 	local warns='[ $how = PIPE ] || grep -q "results are incomplete" err'
 
-	row '0 0 129 -' 'grep -rq bench: tmp' kv-bench "$warns"
+	row '130 143 129 -' 'grep -rq bench: tmp' kv-bench "$warns"
 	ways=KILL row 137 'grep -rq bench: tmp' kv-bench
 	start_server
-	row '0 0 129 141' '[ $(kv-get --count) -gt 0 ]' \
+	row '130 143 129 141' '[ $(kv-get --count) -gt 0 ]' \
 		'kv-bench throughput --prepopulate 10 --writes $N' \
 		"$warns"'; [ $(kv-get --count) -eq 0 ]'
 }

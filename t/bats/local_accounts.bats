@@ -17,9 +17,9 @@ as_nobody() {
 	setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
 }
 
-# ask PORT REQUEST [HOST] - as nobody; prints the first line of the reply.
+# ask PORT REQUEST [HOST] - as nobody, in one write; prints the first line of the reply.
 ask() {
-	as_nobody bash -c 'exec 4<>"/dev/tcp/${3-127.0.0.1}/$1"; printf "%b\r\n" "$2" >&4
+	as_nobody bash -c 'exec 4<>"/dev/tcp/${3-127.0.0.1}/$1"; env printf "%b\r\n" "$2" >&4
 		head -n 1 <&4' bash "$@"
 }
 
@@ -31,13 +31,12 @@ is_admitted() {
 	others_exist
 	sentinel=$("$tests/socket" free 1)
 	start_server --sentinel-port "$sentinel"
-	port=$(sed -n 's/.*listening on [^:]*:\([0-9]*\).*/\1/p' s.log)
 	kv-set -a "127.0.0.1:$port" secret swordfish
 	for request in 'GET secret' '{"op":"get","key":"secret"}' '*1\r\n$8\r\nFLUSHALL'; do
 		assert_regex "$(ask "$port" "$request")" --allow-local
 	done
 	assert_regex "$(ask "$sentinel" PING)" --allow-local
-	assert_regex "$(ask "$port" 'GET /health HTTP/1.1\r\nHost: localhost\r\n')" ' 200 '
+	assert_regex "$(ask "$port" 'GET /livez HTTP/1.1\r\nHost: localhost\r\n')" ' 200 '
 	ask "$port" 'GET /x\r\nFLUSHALL\r\n'
 	assert_equal "$(kv-get secret)" swordfish
 }

@@ -266,7 +266,8 @@ has_copy() {
 
 # bats test_tags=full
 @test "a write without an answer is unknown, and not repeated elsewhere" {
-	start_local_cluster --mode masterless
+	# The account of a client that has left cannot be learnt.
+	start_local_cluster --mode masterless --option --allow-local
 	kv-set k old
 	kv-cluster down n1 --pause
 	run -75 kv-set -a "$(kv_address n1)" --timeout 1 k new

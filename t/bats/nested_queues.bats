@@ -92,7 +92,7 @@ jobs_stay_apart() {
 	seq 500 | kv-queue add --lines print:colour:
 	kv-queue add print: plain
 	kv-set print:user:17 named
-	assert_equal "$(kv-queue work --arg print: echo | xargs)" 'plain named'
+	assert_equal "$(kv-queue work --arg print: echo | sort | xargs)" 'named plain'
 	run -1 kv-queue work print: false
 	assert_equal "$(kv-queue list print: | wc -l)" 500
 	kv-del -f -p print:colour:

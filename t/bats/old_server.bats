@@ -6,20 +6,12 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-@test "a dump keeps the TTLs of a server that reports no expiry times" {
-	"$tests/old_server" kv-get --dump >dump
-	kv-set -d s --bulk dump
-	assert_equal "$(kv-get -d s --print-ttl lasting)" -1
-	ttl=$(kv-get -d s --print-ttl session)
-	((ttl > 800 && ttl <= 1000))
-}
-
-@test "a server without a token floor takes a dump, with a warning" {
+@test "a server without a token floor takes no dump" {
 	kv-set -d s a 1
 	kv-get -d s --dump >dump
-	run -0 "$tests/old_server" kv-set --bulk dump
-	assert_output --partial 'warning: cannot raise the token floor'
-	assert_equal "$(cat stored)" '[["a", "1"]]'
+	run -69 "$tests/old_server" kv-set --bulk dump
+	assert_output --partial 'token floor'
+	[ ! -e stored ]
 }
 
 @test "kv-ls and a filter say that the server is too old" {

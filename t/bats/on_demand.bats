@@ -327,7 +327,7 @@ assert s.recv(9) == b"+OK\r\n"' 3>&- &
 	stop_server
 	for dir in key database old watched served; do
 		run ! spawn_node n1 -d $dir --members "${members:?}" --secret-file secret
-		grep -q "'$dir' is a solo store" n1.log
+		assert_regex "$(cat n1.log)" "'$dir' is a solo store"
 	done
 	kv-get -d key x
 }

@@ -146,33 +146,19 @@ setup() {
 	assert_output --partial 'contains other files'
 }
 
-@test "a repeated option that selects data warns about the ignored value" {
+@test "a repeated option that selects data is refused, and a setting is overridden" {
 	printf 'a:1\tx\nb:1\ty\n' | kv-set -d s --bulk
-	run -0 --separate-stderr kv-get -d s -k -p a: --pref=b:
-	assert_output b:1
-	assert_equal "$stderr" \
-		"kv-get: warning: ignoring --prefix 'a:': only the last --prefix is used"
-	run -0 kv-get -d s -k -R a b -R a c
-	assert_line --partial "ignoring --range 'a' 'b':"
-	run -0 kv-set -d other -d s --db 1 --db 2 --db 0 k v
-	assert_line --partial "ignoring --dir 'other'"
-	assert_line --partial "ignoring --db '1'"
-	assert_line --partial "ignoring --db '2'"
-	run -0 kv-del -d s -p a: -p b:
-	assert_line --partial "ignoring --prefix 'a:'"
-	[ "$(kv-get -d s -k | xargs)" = 'a:1 k' ]
-	run -0 kv-search --like a --like b --help
-	assert_line --partial "ignoring --like 'a'"
-	run -0 kv-backup --dump -p a -p b --help
-	assert_line --partial "ignoring --prefix 'a'"
-	run -0 kv-serve -d a -d b --help
-	assert_line --partial "ignoring --dir 'a'"
-	run -0 kv-lock --each a --each b --help
-	assert_line --partial "ignoring --each 'a'"
-	run -0 kv-cluster status -d a -d b --help
-	assert_line --partial "ignoring --dir 'a'"
-	run -0 kv-set --from-redis redis://:secret@a --from-redis b --help
-	assert_line --partial "ignoring --from-redis '@a'"
+	for command in 'kv-get -d s -k -p a: --pref=b:' 'kv-get -d s -k -R a b -R a c' \
+		'kv-set -d other -d s k v' 'kv-del -d s -p a: -p b:' 'kv-search --like a --like b' \
+		'kv-backup --dump -p a -p b' 'kv-serve -d a -d b' 'kv-lock --each a --each b' \
+		'kv-cluster status -d a -d b' 'kv-set --from-redis redis://:secret@a --from-redis b'; do
+		# shellcheck disable=SC2086 # several words
+		run -2 $command
+		assert_output --partial 'given twice'
+		refute_output --partial secret
+	done
+	[ "$(kv-get -d s -k | xargs)" = 'a:1 b:1' ]
+	assert_equal "$(kv-get -d s -t 1 -t 5 -k -n 2 -n 1)" a:1
 }
 
 @test "an option that is repeated without loss gives no warning" {

@@ -57,11 +57,11 @@ start_waiter() {
 	done
 }
 
-@test "a key that is missed because of a stray space is pointed out" {
+@test "a key that is missed because of a stray space deletes nothing" {
 	keys a b
-	run -0 kv-del --keys-from - <<<$'a\nb '
-	assert_output --partial "as in 'b '"
-	assert_equal "$(kv-get -k)" b
+	run -65 kv-del --keys-from - <<<$'a\nb '
+	assert_output --partial "'b '"
+	assert_equal "$(kv-get -c)" 2
 }
 
 @test "a list may have CRLF, byte order marks, empty lines and duplicates" {
@@ -78,7 +78,7 @@ start_waiter() {
 	run -1 kv-del -c --keys-from /dev/null
 	assert_output 0
 	run -1 kv-del --chunk 5 --keys-from /dev/null
-	run -65 kv-del --keys-from - <<<$'a\nb\\q'
+	run -65 kv-del --escapes --keys-from - <<<$'a\nb\\q'
 	assert_output --partial 'line 2 of standard input: invalid escape'
 	run -65 kv-del --keys-from <(printf 'a\0long\0')
 	run -65 kv-del -0 --keys-from <(printf 'a\0b')
@@ -98,13 +98,11 @@ start_waiter() {
 	assert_equal "$(kv-get -c)" 500
 }
 
-@test "kv-del - deletes that key, with a hint if input is waiting" {
+@test "kv-del deletes the key - only after --" {
 	keys - a
-	run -0 kv-del - <<<a
+	run -2 kv-del - <<<a
 	assert_output --partial -- '--keys-from -'
-	run -1 kv-del -- - <<<a
-	assert_output ''
-	run -1 kv-del - </dev/null
+	run -0 kv-del -- - <<<a
 	assert_output ''
 	assert_equal "$(kv-get -k)" a
 }

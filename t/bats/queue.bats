@@ -72,10 +72,10 @@ start_gated() {
 @test "the last failure moves a job, and overwrites no earlier one" {
 	start_server
 	kv-set job:1 first
-	run -0 kv-lock --each job: --tries 1 --dead dead: false
+	run -1 kv-lock --each job: --tries 1 --dead dead: false
 	assert_output "kv-lock: job 'job:1' failed with status 1: moved to 'dead:1' after attempt 1"
 	kv-set job:1 second
-	run -0 kv-lock --each job: --tries 1 --dead dead: false
+	run -1 kv-lock --each job: --tries 1 --dead dead: false
 	run -0 kv-get --prefix ''
 	assert_output --regexp $'^dead:1\tfirst\ndead:1\\.[0-9]{16}\tsecond$'
 	run -0 kv-lock --each dead: printenv KV_ATTEMPT
@@ -134,7 +134,7 @@ $late delayed 0 0 null false"
 	has_states job: "$late delayed 0 0 null false"
 }
 
-@test "a delay can be set without a server, and is not part of a dump" {
+@test "a delay can be set without a server, and survives a restore" {
 	soon=$(kv-set -d "$store" --unique --delay 0.2 job: soon)
 	late=$(kv-set -d "$store" --unique --delay 3600 job: late)
 	kv-get -d "$store" --dump >dump
@@ -142,9 +142,7 @@ $late delayed 0 0 null false"
 	run -0 kv-lock --each job: sh -c 'echo "$KV_KEY"; kill -URG $PPID'
 	assert_output "$soon"
 	kv-set --bulk dump
-	eventually no_locks
-	has_states job: "$soon ready 0 0 null false
-$late ready 0 0 null false"
+	assert_equal "$(kv-queue list job: | cut -f 1,2 | xargs)" "$soon ready $late delayed"
 }
 
 @test "deleted and expired jobs are not listed, and leave no lock" {
@@ -271,7 +269,7 @@ dead:2 ready 0 0 null true'
 	has_states job 'job:1 ready 0 0 null false'
 	run -77 kv-lock --each job: --tries 1 --dead other: touch never
 	run -77 kv-set --unique --delay 1 other: x
-	run -0 kv-lock --each job: --tries 1 --dead dead: false
+	run -1 kv-lock --each job: --tries 1 --dead dead: false
 	assert_output --partial "moved to 'dead:1'"
 	[ ! -e never ]
 }

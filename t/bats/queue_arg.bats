@@ -8,7 +8,7 @@ setup() {
 	start_server
 }
 
-add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
+add() { printf '%s\n' "$@" | kv-queue add --lines q: >/dev/null; }
 
 @test "--arg replaces its placeholders once, or appends the job" {
 	add 'a b/c.tar.gz' d.e/f '{.}$(x).y'
@@ -25,20 +25,24 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	assert_output '1:a b:'
 }
 
-@test "a placeholder in a shell's script is refused with --arg, and -I warns of it" {
+# refused PART ARGUMENT... - before the first job, with PART in the message.
+refused() {
+	run -2 kv-queue work -n "${@:2}"
+	assert_output --partial -- "$1"
+	assert_equal "$(kv-queue list q: | cut -f 2,3)" $'ready\t0'
+}
+
+@test "a placeholder in a script needs --embed, whatever runs it" {
 	add a
 	for shell in 'sh -c' '/bin/bash -euo pipefail -c' 'timeout 9 env A=1 dash -ec --' \
-		'sh +e -c' 'kv-lock name -c' 'flock -w 9 file --command'; do
+		'kv-lock name -c' 'flock -w 9 file --command' 'su app -c' 'perl -e' 'ssh host'; do
 		# shellcheck disable=SC2086 # several words
-		run -2 kv-queue work --arg q: $shell 'echo "{/}"'
-		assert_output --partial "sh -c '... \"\$1\"' sh {}"
+		refused --embed --arg q: $shell 'echo "{/}"'
 	done
-	run -2 kv-queue work --arg q: sh -c
-	run -2 kv-queue work --arg q: sh -co
-	run -2 kv-queue work --arg -I % q: sh -c 'echo %'
-	run -0 kv-queue work -I % q: sh -c 'echo %'
-	assert_line --partial 'would run as code'
-	assert_line a
+	refused --embed --arg q: python3 -c 'print({})'
+	refused --embed -I % q: sh -c 'echo %'
+	run -0 kv-queue work --embed -I % q: sh -c 'echo %'
+	assert_output a
 	add b
 	echo 'echo "$@"' >script
 	run -0 kv-queue work --arg q: sh script -c {}
@@ -47,68 +51,58 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 
 @test "with --arg, -I names the only placeholder" {
 	add a.b
-	run -2 kv-queue work --arg q: sh -c 'echo "$1" {}' sh {}
-	assert_output --partial 'add -I @'
+	refused -I --arg q: sh -c 'echo "$1" {}' sh {}
 	run -2 kv-queue work --arg -I @ q: echo {}
 	run -0 kv-queue work --arg -I @ q: sh -c 'echo "$1" {} {.} {#}; cat' sh @
 	assert_output 'a.b {} {.} {#}'
 }
 
-# warnings COMMAND... - of two jobs. Nothing has to run for that.
-warnings() {
-	add a b
-	kv-queue work --arg q: true "$@" 2>&1 | grep -c warning
-}
-
-@test "--arg warns once of other placeholders, and of a job that a shell would run or not see" {
-	for word in 'out/{#}.txt' '{%}' '{//}' '{1}' 'x/{1.}' '{= s/a/b/ =}'; do
-		assert_equal "$word $(warnings {} "$word")" "$word 1"
+@test "an unknown placeholder, or a job that a script would not see, is refused" {
+	add a
+	for word in 'out/{#}.txt' '{%}' '{//}' '{1}' 'x/{1.}'; do
+		refused '{' --arg q: true {} "$word"
 	done
-	assert_equal "$(warnings su app -c 'gzip {}')" 1
-	assert_equal "$(warnings su app -c)" 1
-	assert_equal "$(warnings su app --command 'gzip {}')" 1
-	assert_equal "$(warnings runuser -l app --command='gzip {}')" 1
-	assert_equal "$(warnings script -qec 'gzip {/}' /dev/null)" 1
-	assert_equal "$(warnings ssh -p 22 host gzip {} -v)" 1
-	assert_equal "$(warnings ssh host gzip)" 1
-	assert_equal "$(warnings sh -c 'gzip "$1"')" 1
-	assert_equal "$(warnings bash -ec 'gzip "${@}"' {})" 1
+	refused '$0' --arg q: sh -c 'gzip "$1"'
+	refused '$0' --arg q: bash -ec 'gzip "${@}"' {}
 }
 
-@test "and of nothing else" {
-	assert_equal "$(warnings grep -E 'a{1}| {2}' {})" 0
-	assert_equal "$(warnings rsync -e ssh 'host:{}' 'out/{/}')" 0
-	assert_equal "$(warnings sh -c 'awk "{print \$1}" "${0}"')" 0
-	assert_equal "$(warnings sh -c 'echo ${#} "${1}"' sh)" 0
-	assert_equal "$(warnings sh -c 'gzip "$0"')" 0
-	assert_equal "$(warnings sh -c 'cp "$0" "$1"' from)" 0
-	assert_equal "$(warnings su app -c 'gzip "$0"' {})" 0
-	assert_equal "$(warnings runuser -u app -- gzip -c {})" 0
-	assert_equal "$(warnings ssh -i key -v root@{} uptime)" 0
-	assert_equal "$(warnings sh -c)" 0
-	assert_equal "$(warnings ssh)" 0
-	assert_equal "$(warnings ssh -p)" 0
+accepted() {
+	add a
+	run -0 kv-queue work --arg q: true "$@"
+	assert_output ''
 }
 
-@test "-I warns once if commands read the job from their input" {
-	add a b c
-	run -0 --separate-stderr kv-queue work -P 2 -I {} q: sh -c 'cat; echo' sh {}
-	assert_equal "$(grep -c -e --arg <<<"$stderr")" 1
-	assert_output --partial c
+@test "ordinary commands are accepted" {
+	accepted grep -E 'a{1}| {2}' {}
+	accepted rsync -e ssh 'host:{}' 'out/{/}'
+	accepted sh -c 'awk "{print \$1}" "${0}"'
+	accepted sh -c 'echo ${#} "${1}"' sh
+	accepted sh -c 'gzip "$0"'
+	accepted sh -c 'cp "$0" "$1"' from
+	accepted su app -c 'gzip "$0"' {}
+	accepted runuser -u app -- gzip -c {}
+	accepted ssh -i key -v root@{} uptime
+	accepted ssh -p
+}
+
+@test "-I implies --arg, so the job is not on standard input" {
+	add a
+	run -0 kv-queue work -I {} q: sh -c 'echo "$1:$(cat)"' sh {}
+	assert_output a:
 }
 
 @test "dead letters have a default prefix, and a failure shows the job" {
 	add $'a\e[2J'
-	run -0 kv-queue work --tries 2 --backoff 0 --arg q: false
+	run -1 kv-queue work --tries 2 --backoff 0 --arg q: false
 	assert_line --regexp "job 'q:[0-9]+' \(a.033\[2J\) failed .* moved to 'dead:q:[0-9]+' after attempt 2"
 	kv-queue retry q:
-	run -0 kv-queue work --tries 1 q: false
+	run -1 kv-queue work --tries 1 q: false
 	refute_output --partial 2J
 }
 
 @test "on a terminal, a failure shows the job also without --arg" {
 	add text
-	run -0 script -qec 'kv-queue work --tries 1 q: false' /dev/null </dev/null
+	run -1 script -qec 'kv-queue work --tries 1 q: false' /dev/null </dev/null
 	assert_output --partial '(text) failed'
 }
 
@@ -128,7 +122,7 @@ warnings() {
 
 @test "a job whose key has a NUL fails, and the command does not run" {
 	printf '{"key64":"%s","value":"job"}\n' "$(printf 'q:a\0b' | base64)" | kv-set --bulk --json
-	run -0 kv-queue work --tries 1 --arg q: touch
+	run -1 kv-queue work --tries 1 --arg q: touch
 	assert_line --partial 'cannot pass a key that contains a NUL'
 	[ ! -e job ]
 }
@@ -143,7 +137,7 @@ warnings() {
 
 @test "--tries still counts beside --give-up-on" {
 	add 3 4
-	kv-queue work --give-up-on 3 --tries 2 --backoff 0 --arg q: \
+	run -1 kv-queue work --give-up-on 3 --tries 2 --backoff 0 --arg q: \
 		sh -c 'echo "$1" >>ran; [ "$KV_ATTEMPT" = 3 ] || exit "$1"' sh
 	assert_equal "$(sort ran | xargs)" '3 4 4'
 	assert_equal "$(kv-get --values --prefix dead:q: | xargs)" '3 4'
@@ -151,11 +145,11 @@ warnings() {
 
 @test "--progress ends with a summary" {
 	add 0 0 3 4
-	run -4 kv-queue work -n --progress --give-up-on 3 --backoff 1h --arg q: sh -c 'exit "$1"' sh
+	run -1 kv-queue work -n --progress --give-up-on 3 --backoff 1h --arg q: sh -c 'exit "$1"' sh
 	assert_line --regexp '^kv-queue: 2 done, 2 failed attempts \(1 given up\), 1 left, in [0-9]'
 	refute_output --partial $'\r'
 	kv-set one:1 job
-	run -0 kv-queue work --progress --tries 1 one: false
+	run -1 kv-queue work --progress --tries 1 one: false
 	assert_line --partial '0 done, 1 failed attempt (1 given up), 0 left'
 }
 
@@ -227,14 +221,14 @@ on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 	run -0 kv-queue work --arg q: flock file wc -c {}
 	assert_output '4 a file'
 	add c
-	run -0 kv-queue work --arg q: flock file grep -c '[a ]b{}' 'a file'
+	run -0 kv-queue work --arg --embed q: flock file grep -c '[a ]b{}' 'a file'
 	assert_output 1
 }
 
-@test "a command under a lock is accepted unless its script has a placeholder" {
+@test "a command under a lock is accepted with its own -c" {
 	echo 'a b' >text
 	add text
-	assert_equal "$(kv-queue work --arg q: flock file echo 'a {}')" 'a text'
+	assert_equal "$(kv-queue work --arg --embed q: flock file echo 'a {}')" 'a text'
 	add text
 	assert_equal "$(kv-queue work --arg q: flock file wc -c)" '4 text'
 	add text

@@ -32,9 +32,9 @@ backs_off() {
 	done
 }
 
-@test "lines have escapes, and items that end with NUL have none" {
+@test "only --escapes decodes lines" {
 	start_server
-	printf '%s\n' 'a\nb' '' $'c\\\\\xff' | kv-queue add --lines q:
+	printf '%s\n' 'a\nb' '' $'c\\\\\xff' | kv-queue add --lines --escapes q:
 	printf '%s\0' 'd\n' $'e\nf' | kv-queue add --lines -0 q:
 	kv-queue work q: sh -c 'cat; printf "|"' >got
 	printf 'a\nb|c\\\xff|d\\n|e\nf|' | cmp - got
@@ -43,7 +43,7 @@ backs_off() {
 @test "bad, excessive or empty input adds nothing" {
 	export KV_DIR=s
 	kv-queue add --lines q: </dev/null
-	run -65 kv-queue add --lines q: <<<$'good\nbad\\q'
+	run -65 kv-queue add --lines --escapes q: <<<$'good\nbad\\q'
 	assert_output --partial 'line 2'
 	run -65 kv-queue add --lines --delay 1 q: < <(seq 100001)
 	run -2 kv-queue add --lines q: value
@@ -105,7 +105,7 @@ backs_off() {
 @test "--backoff doubles up to its maximum" {
 	start_server
 	kv-queue add q: x
-	run -0 kv-queue work --backoff 10ms,30ms --tries 4 --dead dead: q: false
+	run -1 kv-queue work --backoff 10ms,30ms --tries 4 --dead dead: q: false
 	[ "$(grep -o 'in .* s$' <<<"$output" | xargs)" = 'in 0.01 s in 0.02 s in 0.03 s' ]
 	for bad in '' x '1,' 2,1 400d; do
 		run -2 kv-queue work --backoff "$bad" q: true

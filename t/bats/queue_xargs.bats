@@ -12,15 +12,13 @@ setup() {
 values() { kv-queue list --json --values "$1" | jq -r .value; }
 is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 
-@test "--lines warns about backslashes that --raw would keep" {
+@test "--lines takes backslashes literally" {
 	export KV_DIR=s
 	for line in '{"text":"a\nb"}' '{"text":"a \"b\""}' 'C:\temp\new'; do
-		run kv-queue add --lines spoilt: <<<"$line"
-		assert_output --partial --raw
-		kv-queue add --lines --raw q: <<<"$line"
+		kv-queue add --lines q: <<<"$line"
 		assert_equal "$(values q: | tail -n 1)" "$line"
 	done
-	kv-queue add --lines meant: <<<'a\tb' 2>err
+	kv-queue add --lines --escapes meant: <<<'a\tb' 2>err
 	assert_equal "$(values meant:)$(cat err)" $'a\tb'
 }
 
@@ -43,22 +41,22 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	assert_equal "$(kv-queue list dead: | wc -l)" 2
 }
 
-@test "a placeholder without -I warns, and -I without one is refused" {
+@test "a placeholder without --arg is refused, and so is -I without one" {
 	export KV_DIR=s
 	kv-queue add q: job
 	run -2 kv-queue work -n -I {} q: echo
 	run -0 kv-queue work -n q: xargs -I {} echo {}
 	assert_output job
 	kv-queue add q: job
-	run -0 kv-queue work -n q: true 'a {}' '"{}"' $'a\n{}' -exec {}
-	assert_output ''
-	run kv-queue work -n q: echo {}
-	assert_output --partial 'use -I {}'
+	run -2 kv-queue work -n q: echo {}
+	assert_output --partial --arg
+	run -0 kv-queue work -n --stdin q: echo {}
+	assert_output '{}'
 }
 
 @test "list --values prints every job of a long queue, escaped" {
 	start_server
-	seq -f 'a\t%g' 3000 | tee jobs | kv-queue add --lines q: >keys
+	seq -f 'a\t%g' 3000 | tee jobs | kv-queue add --lines --escapes q: >keys
 	kv-queue list --values q: >out
 	cut -f1 out | cmp - keys
 	cut -f6 out | cmp - jobs

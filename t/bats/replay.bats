@@ -124,8 +124,7 @@ is_mirrored() {
 		event 9 reset
 	} >stream
 	run -65 kv-set -d copy --bulk stream
-	assert_line -n 0 --partial 'warning: the store is not empty'
-	assert_line -n 1 --partial 'line 3 of '\''stream'\'': the source was reset'
+	assert_line -n 0 --partial 'line 3 of '\''stream'\'': the source was reset'
 	copy_has 'a=1 other=0'
 }
 

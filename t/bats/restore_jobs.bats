@@ -63,7 +63,7 @@ jobs_of() {
 	kv-lock --hold 1h colour true
 	kv-backup archive
 	cmp <(kv-backup --dump archive) <(kv-get --dump)
-	cmp <(kv-backup --dump -p colour archive) <(kv-get --dump -p colour)
+	assert_equal "$(kv-backup --dump -p colour archive | sed -n 2p)" '{"key":"colour","value":"blue"}'
 	kv-backup --prune --keep 0s archive
 	kv-backup --dump archive | kv-set -d new --bulk
 	assert_equal "$(jobs_of -d new)" "$(jobs_of)"

@@ -34,7 +34,7 @@ value_of() {
 @test "a value may begin with a dash" {
 	kv-set -d s temperature -5
 	[ "$(value_of temperature)" = -5 ]
-	kv-set -d s option --ttl
+	kv-set -d s -- option --ttl
 	[ "$(value_of option)" = --ttl ]
 }
 

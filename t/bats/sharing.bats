@@ -19,7 +19,7 @@ setup() {
 	begin_import
 	run -75 kv-set -t 0.1 other 1
 	assert_output --partial 'which is writing to it'
-	kv-queue list ro | grep row
+	kv-queue list row | grep row
 	assert_equal "$(kv-get colour)" blue
 	assert_equal "$(kv-search blue)" colour
 	assert_equal "$(kv-get --keys --prefix '' | xargs)" 'colour row'
@@ -78,7 +78,7 @@ setup() {
 	assert_equal "$(as 7001 kv-get colour)" green
 	assert_equal "$(as 7001 kv-search green)" colour
 	assert_equal "$(as 7001 kv-lock --list | cut -f 1)" a
-	as 7001 kv-queue list col | grep colour
+	as 7001 kv-queue list colour | grep colour
 	run -75 as 7001 kv-set -t 0.1 colour red
 	assert_output --partial 'no permission'
 	release
@@ -370,6 +370,7 @@ lose_next_reply() {
 @test "another user's stale socket in a sticky directory is no obstacle" {
 	need_other_users
 	mkdir -m 1777 shared
+	umask 0
 	as 7001 kv-lock -d shared a true
 	kv-serve --stop -d shared
 	as 7001 /usr/bin/python3 -c 'import socket
@@ -410,7 +411,7 @@ socket.socket(socket.AF_UNIX).bind("shared/kv.sock")'
 }
 
 @test "kv-cluster start leaves a store with keys alone" {
-	kv-lock -d cluster a kv-set x 1
+	kv-lock -d cluster a kv-set -d cluster x 1
 	run -2 kv-cluster start -d cluster --port 0
 	kv-get -d cluster x
 }
@@ -431,9 +432,9 @@ clean_up() {
 	run -2 kv-lock a -c echo two words
 }
 
-@test "kv-lock warns when it replaces the command's store, and --keep-env leaves it" {
-	run -1 kv-lock -d locks a kv-get colour
-	assert_output --regexp 'warning: .*KV_DIR=s; add --keep-env'
+@test "kv-lock leaves the command's store alone" {
+	run -0 kv-lock -d locks a kv-get colour
+	assert_output blue
 	run -0 kv-lock -d locks --keep-env a -c 'cd / && kv-get colour'
 	assert_output blue
 	run -0 kv-lock -d "$PWD/s/" a kv-get colour

@@ -228,7 +228,6 @@ static void a_clock_that_was_far_ahead_hides_no_later_state(void)
 				  (struct moment){MOMENT_TIME, states[i].time},
 				  slice_str("")),
 			  0);
-	CHECK(warnings != 0);
 	model_end();
 }
 

@@ -19,7 +19,8 @@ static int read_value(void *out, const struct entry *e)
 	return 0;
 }
 
-/* The length of the only value in that state; 0 if it is refused. */
+/* The length of the only value in that state, or the first if it is ambiguous;
+ * 0 if it is refused. */
 static uint64_t restored(struct moment at)
 {
 	struct merger m = archive_merger(&archive, ".");
@@ -27,8 +28,13 @@ static uint64_t restored(struct moment at)
 	struct point p;
 	uint64_t len = 0;
 
+	archive.choice = 0;
 	CHECK_INT(archive_list(&archive), 0);
 	CHECK_INT(timeline_read(&t, &archive), 0);
+	if (timeline_find(&t, &archive, at, &p) == KV_EUSAGE) {
+		archive.choice = 1;
+		warnings++;
+	}
 	if (timeline_find(&t, &archive, at, &p) == 0) {
 		CHECK_INT(timeline_merge(&archive, &p, &m), 0);
 		CHECK_INT(merger_run(&m, read_value, &len), 0);

@@ -326,13 +326,13 @@ static void what_is_not_text_is_named(void)
 
 /* ---- formats ---- */
 
-static void unescaped_input_is_noticed_once(void)
+static void unescaped_input_is_refused(void)
 {
-	WARNS(AS(TSV), "a\tC:\\temp\nb\tD:\\new\n", "a=C:\\temp|b=D:\\new|",
-	      "line 1 of f: '\\t' is decoded as an escape");
-	WARNS(AS(TSV), "a\t1\nb\tx\\by\n", "a=1|b=x\\010y|", "--format raw");
-	WARNS(AS(TSV), "a\t{\"t\":\"1\\n2\"}\n", "a={\"t\":\"1\\n2\"}|",
-	      "invalid JSON");
+	FAILS(AS(TSV), "a\tC:\\temp\nb\tD:\\new\n",
+	      "line 1 of f: the input looks unescaped at '\\t'");
+	FAILS(AS(TSV), "a\t1\nb\tx\\by\n", "--format raw");
+	FAILS(AS(TSV), "a\t{\"t\":\"1\\n2\"}\n", "invalid JSON");
+	READS(AS(TSV), "a\tC:\\tx\\001\\002\n", "a=C:\\tx\\001\\002|");
 	READS(AS(TSV), "a\tC:\\\\temp x:\\n  y: 1\\ny:\\n\\001\n",
 	      "a=C:\\\\temp x:\\n  y: 1\\ny:\\n\\001|");
 	READS(AS(TSV), "a\t{\\n\"t\": \"\\\\\"\"\\n}\n",
@@ -534,7 +534,7 @@ static void exports_of_consul_and_etcd(void)
 TEST_MAIN(T(every_format_survives_every_way_of_saving), T(line_ends_and_marks),
 	  T(a_key_that_begins_with_a_byte_order_mark_reads_back),
 	  T(a_late_line_feed_is_not_misread), T(what_is_not_text_is_named),
-	  T(unescaped_input_is_noticed_once), T(another_format_is_named),
+	  T(unescaped_input_is_refused), T(another_format_is_named),
 	  T(csv_layouts), T(csv_rows_become_objects),
 	  T(ambiguous_csv_is_refused), T(env_files),
 	  T(json_values_keep_their_digits),

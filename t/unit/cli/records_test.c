@@ -43,6 +43,7 @@ static struct reader *reader_of(struct slice text, enum record_format format,
 	static struct reader_options options;
 	struct reader *r;
 
+	options.has_format = true;
 	*fd = memfd_create("records", 0);
 	CHECK(*fd >= 0);
 	CHECK(write(*fd, text.data, text.len) == (ssize_t)text.len);
