@@ -58,6 +58,24 @@ is_admitted() {
 	run ! is_admitted
 }
 
+@test "the mask of an ACL is not taken for the group's permissions" {
+	others_exist
+	start_server
+	chgrp 65534 s
+	chmod 770 s
+	is_admitted
+	# u::rwx,u:4242:rwx,g::-,m::rwx,o::-
+	python3 - <<-'END' || skip "the file system has no ACLs"
+		import os, struct
+		acl = (1, 7, -1), (2, 7, 4242), (4, 0, -1), (16, 7, -1), (32, 0, -1)
+		entries = b''.join(struct.pack('<HHi', *entry) for entry in acl)
+		os.setxattr('s', 'system.posix_acl_access', struct.pack('<I', 2) + entries)
+	END
+	assert_equal "$(stat -c %a s)" 770
+	run ! as_nobody ls s
+	assert_regex "$(ask "$port" PING)" --allow-local
+}
+
 @test "--allow-local and --allow-anyone admit every account" {
 	others_exist
 	for option in --allow-local --allow-anyone; do

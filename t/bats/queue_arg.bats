@@ -66,6 +66,12 @@ refused() {
 	refused '$0' --arg q: bash -ec 'gzip "${@}"' {}
 }
 
+@test "a script is checked also if options stand between it and -c" {
+	add a
+	refused --embed --arg q: sh -c -- 'true;{}'
+	refused '$0' --arg q: sh -c -e 'gzip "$1"'
+}
+
 accepted() {
 	add a
 	run -0 kv-queue work --arg q: true "$@"

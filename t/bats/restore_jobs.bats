@@ -96,6 +96,17 @@ jobs_of() {
 	kv-set --bulk dump
 }
 
+@test "a job that was added after a restore is not overwritten either" {
+	kv-set -d lost colour blue
+	kv-get -d lost --dump | kv-set -d s --bulk
+	key=$(kv-queue add -d s mail: new)
+	kv-set -d lost "$key" old
+	kv-get -d lost --dump >dump
+	run -65 kv-set -d s --bulk dump
+	assert_output --partial "'$key'"
+	assert_equal "$(kv-get -d s "$key")" new
+}
+
 @test "a key that only has the length of a serial number is overwritten" {
 	export KV_DIR=s
 	printf '%s\told\n' card:4111111111111111 account:0000000123456789 | kv-set --bulk

@@ -152,6 +152,45 @@ static void a_rolled_back_store_claims_no_time_before_its_backup(void)
 	model_end();
 }
 
+static void each_choice_is_a_state_of_its_own(void)
+{
+	const struct moment at = {MOMENT_POSITION, 2};
+	struct simfs *copy;
+	struct timeline t;
+	struct point p;
+
+	model_begin(1, MUCH);
+	write_length(1);
+	CHECK_INT(store_close(s), 0);
+	copy = simfs_clone(store_disk);
+	open_store();
+	now_ms = START_MS + 10000;
+	write_length(2);
+	CHECK_INT(back_up(0, ALL), 0);
+	roll_back_to(copy);
+	now_ms = START_MS + 20000;
+	write_length(3);
+	CHECK_INT(back_up(0, ALL), 0);
+
+	CHECK_INT(archive_list(&archive), 0);
+	CHECK_INT(timeline_read(&t, &archive), 0);
+	for (archive.choice = 1; archive.choice <= 2; archive.choice++) {
+		struct merger m = archive_merger(&archive, ".");
+		uint64_t len = 0;
+
+		CHECK_INT(timeline_find(&t, &archive, at, &p), 0);
+		CHECK_INT(timeline_merge(&archive, &p, &m), 0);
+		CHECK_INT(merger_run(&m, read_value, &len), 0);
+		CHECK_INT(len, archive.choice + 1);
+		merger_release(&m);
+	}
+	CHECK_INT(timeline_find(&t, &archive, at, &p), KV_EUSAGE);
+	archive.choice = 0;
+	timeline_release(&t);
+	simfs_free(copy);
+	model_end();
+}
+
 static void a_base_without_a_stamp_is_no_second_history(void)
 {
 	struct recorder_step step = {0};
@@ -390,6 +429,7 @@ static void a_jump_of_a_shared_clock_without_a_write_is_not_counted(void)
 
 TEST_MAIN(T(a_past_time_keeps_its_state_whatever_goes_back),
 	  T(a_rolled_back_store_claims_no_time_before_its_backup),
+	  T(each_choice_is_a_state_of_its_own),
 	  T(a_base_without_a_stamp_is_no_second_history),
 	  T(a_lagging_file_hides_no_write_and_is_no_clock_change),
 	  T(a_slow_commit_is_restored_from_its_own_time_on),

@@ -22,6 +22,7 @@ static const struct {
 	{"job", FIRST "." FIRST "." FIRST, true, true},
 	{"job", "-config", false, false},
 	{"job", "less", false, false},
+	{"job", "~old", false, false},
 	{"job", ":" FIRST, false, false},
 	{"job", "1.bak", false, false},
 	{"job1", "0" FIRST, false, false},
