@@ -6,7 +6,6 @@
 #include "base/err.h"
 #include "cli/database.h"
 #include "cli/lines.h"
-#include "cli/load/source.h"
 #include "client/client.h"
 #include "client/open.h"
 

@@ -12,6 +12,7 @@
 #include "client/autostart.h"
 #include "client/client.h"
 #include "ops/job.h"
+#include "txn/name.h"
 
 #define USAGE                                                                 \
 	"usage: kv-queue add [options] PREFIX VALUE\n"                        \
@@ -289,6 +290,40 @@ static int check_options(struct job *job, const struct subcommand *command,
 	return holder_check_options(&job->holder);
 }
 
+/* "mail" for the queue "mail:" would seem to be empty. A store that cannot be
+ * read is left to the subcommand. */
+static int check_separator(const struct holder *h)
+{
+	struct request req = {.op = OP_SCAN,
+			      .has_range = true,
+			      .range = {.limit = 1, .keys_only = true}};
+	const char *name = h->queue.prefix.data;
+	struct kv_options where = h->where;
+	struct buf bounds = {0};
+	struct reply reply;
+	kv *db = NULL;
+	int r = 0;
+
+	if (h->queue.nested || !name_is_bare(h->queue.prefix))
+		return 0;
+	where.server_only = false;
+	where.read_only = true;
+	buf_printf(&bounds, "%s:0%s::", name, name); /* ':' follows '9' */
+	if (buf_failed(&bounds))
+		return err_no_memory("the name of the queue");
+	req.range.from = slice_of(bounds.data, bounds.len / 2);
+	req.range.to = slice_from(buf_slice(&bounds), bounds.len / 2);
+	if (kv_open(&db, &where) == 0 && client_ask(db, &req, &reply) == 0 &&
+	    reply.nitems != 0)
+		r = err_set(KV_EUSAGE,
+			    "'%s' does not include the jobs of '%s:': write "
+			    "the colon, or add --nested for every key",
+			    name, name);
+	kv_close(db);
+	buf_release(&bounds);
+	return r;
+}
+
 int main(int argc, char **argv)
 {
 	const struct subcommand *command = find_command(argv[argc > 0]);
@@ -307,6 +342,8 @@ int main(int argc, char **argv)
 		return program_fail(err_set(
 			KV_EUSAGE, "expected add, work, list, wait or retry"));
 	r = check_options(&job, command, &o);
+	if (r == 0 && command->run != add)
+		r = check_separator(&job.holder);
 	if (r != 0)
 		return program_fail(r);
 	if (command->run == NULL) {

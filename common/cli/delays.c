@@ -48,7 +48,7 @@ int delays_read(struct delays *d, kv *db, const struct key_range *range)
 {
 	struct request req = {.op = OP_LOCKS, .job.action = JOB_LIST};
 	struct buf from = {0};
-	struct reply reply;
+	struct reply reply = {0};
 	bool goes_on, has_begun = false;
 	int r = client_has_queues(db, &goes_on);
 

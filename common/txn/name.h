@@ -2,7 +2,7 @@
  * name.h - which keys belong to a name, such as that of a queue.
  *
  * A name that ends in punctuation, or is empty, is a prefix. A bare name ends
- *in a letter or digit, and covers only itself and its numbered keys:
+ * in a letter or digit, and covers only itself and its numbered keys:
  *
  *	name	covers			but not
  *	job:	job:1, job:x:y

@@ -132,3 +132,11 @@ modes() {
 		1777 022 644
 	END
 }
+
+@test "a private store in a directory that is open to all admits nobody else" {
+	others_exist
+	mkdir -m 1777 s
+	umask 077
+	start_server
+	run ! is_admitted
+}

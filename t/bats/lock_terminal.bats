@@ -65,7 +65,10 @@ has_lines() {
 		case $victims in
 		holder) kill -KILL "$holder" ;;
 		reaper) kill -KILL "$reported" ;;
-		both) kill -STOP "$holder" "$reported" && kill -KILL "$holder" "$reported" ;;
+		both)
+			kill -STOP "$holder" "$reported"
+			kill -KILL "$holder" "$reported"
+			;;
 		esac
 		run -0 timeout 60 kv-lock a flock -n work true
 		assert_equal "$(await_fifo over)" 137

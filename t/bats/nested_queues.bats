@@ -70,7 +70,7 @@ jobs_stay_apart() {
 
 @test "a bare name leaves its neighbours alone" {
 	export KV_DIR=s
-	printf '%s\tkeep\n' jobs-config jobs:1 jobsite dead:jobs-old | kv-set --bulk
+	printf '%s\tkeep\n' jobs-config jobs:a jobsite dead:jobs-old | kv-set --bulk
 	kv-queue add jobs2 keep
 	kv-set jobs7 numbered
 	kv-queue add jobs added
@@ -126,4 +126,16 @@ jobs_stay_apart() {
 	eventually has_waiters 1
 	kv-queue add q: b
 	assert_equal "$(await_fifo got)" 'plain b'
+}
+
+@test "a name whose colon was forgotten is refused" {
+	export KV_DIR=s
+	kv-queue add mail: job
+	for command in 'wait -n mail' 'list mail' 'work mail cat'; do
+		# shellcheck disable=SC2086 # several words
+		run -2 kv-queue $command
+		assert_output --partial "'mail:'"
+	done
+	kv-set post:config 1
+	kv-queue wait -n post
 }

@@ -63,6 +63,11 @@ refused() {
 		refused '{' --arg q: true {} "$word"
 	done
 	refused '$0' --arg q: sh -c 'gzip "$1"'
+	refused '$0' --arg q: bash -ce 'gzip "$1"'
+	refused '$0' --arg q: sh -c 'for f; do gzip "$f"; done' {}
+	refused '-I @' --arg q: find {} -exec rm {} ';'
+	refused --arg q: true curl -sI {}
+	refused --arg q: true cc -I inc {}
 	refused '$0' --arg q: bash -ec 'gzip "${@}"' {}
 }
 

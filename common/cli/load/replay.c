@@ -264,7 +264,7 @@ static int check_empty(struct replay *p)
 			  .limit = 1,
 			  .keys_only = true},
 	};
-	struct reply reply;
+	struct reply reply = {0};
 	int r = open_store(p);
 
 	if (r == 0)

@@ -359,10 +359,13 @@ int restore_store(struct restore *r, struct request *req, struct reply *reply)
 	assert(next == n && others.nchanges == n - delayed);
 	if (others.nchanges == 0)
 		others.op = OP_DELETE;
-	if (others.nchanges != 0 || others.has_range)
+	/* An older server refuses the jobs. A replacement would delete them. */
+	if (others.has_range)
 		code = store_records(r, &others, reply);
 	if (code == 0)
 		code = store_jobs(r, others.changes + others.nchanges, delayed);
+	if (code == 0 && !others.has_range && others.nchanges != 0)
+		code = store_records(r, &others, reply);
 	free(others.changes);
 	return code;
 }

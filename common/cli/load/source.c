@@ -282,16 +282,6 @@ void source_skip(struct source *s, size_t n)
 	text_skip(&s->in, n);
 }
 
-struct slice slice_trim(struct slice s)
-{
-	while (s.len != 0 && (s.data[0] == ' ' || s.data[0] == '\t'))
-		s = slice_from(s, 1);
-	while (s.len != 0 &&
-	       (s.data[s.len - 1] == ' ' || s.data[s.len - 1] == '\t'))
-		s.len--;
-	return s;
-}
-
 bool slice_is_word(struct slice s, const char *word)
 {
 	s = slice_trim(s);

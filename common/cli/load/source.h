@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "base/text.h"
+#include "cli/lines.h"
 #include "cli/load/reader.h"
 #include "cli/sheet/csv_rows.h"
 
@@ -117,8 +118,6 @@ bool is_column_name(struct slice s);
 /* Whether a first record consists of such words. */
 bool looks_like_header(const struct change *c);
 
-/* Without spaces and tabs at both ends. */
-struct slice slice_trim(struct slice s);
 /* The same but for spaces around `s` and the case of ASCII letters. */
 bool slice_is_word(struct slice s, const char *word);
 

@@ -22,10 +22,12 @@
  */
 #define OTHER_PLACEHOLDERS \
 	"(^|[^$])\\{(#|%|//|=.*=)\\}|(^|[-_=/])\\{[1-9][./]*\\}"
-/* After these, braces are for xargs or find. */
-#define OWN_BRACES \
-	"(^|[[:space:]])-([[:alnum:]]*I[[:space:]]*['\"]?(\\{\\}|$)|exec)"
-#define SCRIPT_OPTION "^(-[[:alpha:]]*c|--command)$"
+/* From here on, braces are for find or xargs, which names and then uses them.
+ */
+#define FIND_EXEC "(^| )-(exec|ok)(dir)? "
+#define OWN_BRACES FIND_EXEC "|(^| )-[[:alnum:]]*I *['\"]?\\{\\}.*\\{\\}"
+#define SCRIPT_OPTION "^(-[[:alpha:]]*c[eux]*|--command)$"
+#define PARAMETER_LOOP "(^|[; ])for [[:alnum:]_]+ *(;|do )"
 #define PARAMETER "(^|[^\\\\])\\$\\{?"
 
 /* The length of the placeholder that `text` begins with, or 0. *job becomes the
@@ -95,23 +97,47 @@ static int refuse(const char *word, const char *why)
 		       why);
 }
 
-/* The job is on standard input. */
-static int check_no_placeholder(char *const *argv)
+/* `line` has the arguments, with a space after each. */
+static int check_braces(const struct each *each, char *const *argv,
+			const char *line)
 {
-	for (; *argv != NULL; argv++) {
-		const char *own = find(OWN_BRACES, *argv);
+	const char *own =
+		find(each->as_argument ? FIND_EXEC : OWN_BRACES, line);
+
+	if (each->as_argument)
+		return own != NULL && each->placeholder == NULL &&
+				       strstr(own, "{}") != NULL
+			       ? refuse("{}",
+					"after -exec, the braces may be the "
+					"job or the command's own: add -I @ "
+					"and write @ for the job")
+			       : 0;
+	for (; *argv != NULL; line += strlen(*argv++) + 1) {
 		const char *mark =
 			find(OUR_PLACEHOLDERS "|" OTHER_PLACEHOLDERS, *argv);
 
-		if (mark != NULL && (own == NULL || mark < own))
+		if (mark != NULL &&
+		    (own == NULL || line + (mark - *argv) < own))
 			return refuse(*argv,
 				      "the braces would not be replaced: add "
 				      "--arg to put the job there, or --stdin "
 				      "if they are the command's own");
-		if (own != NULL)
-			break;
 	}
 	return 0;
+}
+
+static int check_own_braces(const struct each *each, char *const *argv)
+{
+	struct buf line = {0};
+	int r;
+
+	for (char *const *word = argv; *word != NULL; word++)
+		buf_printf(&line, "%s ", *word);
+	buf_append_char(&line, '\0');
+	r = buf_failed(&line) ? err_no_memory("the arguments")
+			      : check_braces(each, argv, line.data);
+	buf_release(&line);
+	return r;
 }
 
 static int check_word(const struct each *each, const char *word, bool is_script)
@@ -159,30 +185,34 @@ static int check_script_name(const struct each *each, char *const *script,
 {
 	if (!(script[1] != NULL ? has_placeholder(each, script[1])
 				: is_appended) ||
-	    find(PARAMETER "[1@*]", *script) == NULL ||
+	    each->embeds ||
+	    find(PARAMETER "[1@*]|" PARAMETER_LOOP, *script) == NULL ||
 	    find(PARAMETER "0", *script) != NULL)
 		return 0;
 	return refuse(*script, "the job would be $0 of this script, not $1: "
-			       "write sh after the script");
+			       "write sh after the script, or add --embed if "
+			       "this is no script");
 }
 
 int arguments_check(const struct each *each, char *const *argv)
 {
 	bool is_appended = !any_has_placeholder(each, argv), is_script = false;
-	int r = 0;
+	int r;
 
 	if (each->as_argument && each->as_input)
 		return err_set(KV_EUSAGE, "--stdin cannot be combined with "
 					  "--arg, -I or --embed");
 	if (!each->as_argument)
-		return each->as_input ? 0 : check_no_placeholder(argv);
+		return each->as_input ? 0 : check_own_braces(each, argv);
 	if (each->placeholder != NULL && is_appended)
 		return err_set(KV_EUSAGE,
 			       "-I: no argument of the command contains '%s'",
 			       each->placeholder);
 	if (each->placeholder == NULL && has_placeholder(each, *argv))
 		return refuse(*argv, "the command's name is not replaced: "
-				     "write env before it");
+				     "give the arguments as separate words, "
+				     "or write env before it");
+	r = check_own_braces(each, argv);
 	while (r == 0 && *++argv != NULL) {
 		r = check_word(each, *argv, is_script);
 		if (r == 0 && is_script)

@@ -252,6 +252,7 @@ static bool shares_group(const struct holder *h)
 /* Holds the lock for the command, or is one worker of a queue. */
 static int run(void *arg)
 {
+	static const struct kv_options nowhere;
 	struct holder *h = arg;
 	struct client_lock *lock = &h->lock;
 	struct command command = {
@@ -270,8 +271,7 @@ static int run(void *arg)
 	if (r == 0)
 		r = guard_start(&h->where, lock, &guard);
 	if (r == 0)
-		r = open_tell_others(h->keeps_env ? &(struct kv_options){0}
-						  : &h->where);
+		r = open_tell_others(h->keeps_env ? &nowhere : &h->where);
 	if (r != 0) {
 		if (lock->queue == NULL ||
 		    !atomic_exchange(&h->each.tally->complained, true))

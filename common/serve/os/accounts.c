@@ -159,11 +159,19 @@ static bool is_permitted(uid_t uid, const char *path, mode_t wanted)
 	return is_in_group(uid, st.st_gid) ? for_group : for_others;
 }
 
+#define NO_ACCOUNT ((uid_t)-1)
+
 static bool may_open(uid_t uid, const char *dir)
 {
 	char copy[PATH_MAX], *path = copy;
 	bool permitted = dir != NULL && is_permitted(uid, dir, S_IRWXO);
 
+	/* In a directory that is open to all, only its files protect a store.
+	 */
+	if (permitted && is_permitted(NO_ACCOUNT, dir, S_IRWXO)) {
+		(void)snprintf(copy, sizeof(copy), "%s/lock", dir);
+		permitted = is_permitted(uid, copy, S_IROTH | S_IWOTH);
+	}
 	if (permitted)
 		(void)snprintf(copy, sizeof(copy), "%s", dir);
 	while (permitted && strcmp(path, "/") != 0) {
