@@ -31,8 +31,11 @@
 /* By likeness something is always found: the best are wanted. */
 #define LIKE_LIMIT 10u
 
-/* No value is expected to have this member, so all are listed by key. */
-#define KEY_ORDER "\"\\u0000\""
+static bool has_filter(const struct client_search *what)
+{
+	return what->nwhere != 0 || what->sort.data != NULL ||
+	       what->count_by.data != NULL || what->sum.data != NULL;
+}
 
 static int take_condition(void *context, const char *arg)
 {
@@ -89,7 +92,8 @@ static void add_options(struct options *o, struct search_command *job)
 		{"or", 0, "CONDITION",
 		 "an alternative to the condition before it",
 		 .take = take_alternative, .repeats = true},
-		{"sort", 0, "[-]PATH", "order by this member; '-': descending",
+		{"sort", 0, "[-]PATH",
+		 "order by this member or text(PATH); '-': descending",
 		 .slice = &job->what.sort},
 		{"then", 0, "[-]PATH", "order ties by this member; repeatable",
 		 .take = take_then, .repeats = true},
@@ -157,7 +161,7 @@ static int check_options(struct search_command *job, size_t nwords)
 
 	if (job->table.ncolumns != 0 && nwords == 0 && ways == 0 &&
 	    !has_filter(&job->what))
-		job->what.sort = slice_str(KEY_ORDER);
+		job->what.sort = slice_str(WHERE_KEY_ORDER);
 	if (job->near != NULL && (job->similar || s->like_key))
 		return err_set(KV_EUSAGE, "--near cannot be combined with "
 					  "--similar or --like");

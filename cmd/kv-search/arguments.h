@@ -5,8 +5,9 @@
 #define KV_SEARCH_ARGUMENTS_H
 
 #include "cli/progress.h"
+#include "client/client.h"
+#include "table.h"
 #include "txn/query.h"
-#include "warnings.h"
 
 struct search_command {
 	struct kv_options where;
@@ -14,7 +15,6 @@ struct search_command {
 	struct hit_printer printer;
 	struct progress_line progress;
 	struct table table;
-	struct answered_search answer;
 	struct buf text, vector;
 	struct buf then, order; /* ",PATH" for each --then; all sort keys */
 	struct client_search what;

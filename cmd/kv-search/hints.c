@@ -10,18 +10,37 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+static bool is_comparison(const struct client_search *what)
+{
+	struct where w;
+
+	return (what->field.len != 0 && where_was_meant(what->text)) ||
+	       (!what->similar && where_parse(what->text, &w) == 0 &&
+		w.op >= WHERE_EQ && w.operand.text.len != 0);
+}
+
 void hint_at_where(const struct client_search *what)
 {
 	char shown[KEY_TEXT_MAX];
-	struct where w;
 
-	if ((what->field.len != 0 && where_was_meant(what->text)) ||
-	    (!what->similar && where_parse(what->text, &w) == 0 &&
-	     w.op >= WHERE_EQ && w.operand.text.len != 0))
+	if (is_comparison(what))
 		fprintf(stderr,
 			"kv-search: searching for the words of '%s'; to "
 			"compare, use --where\n",
 			key_text(what->text, shown));
+}
+
+int hint_refuse_comparison(const struct client_search *what)
+{
+	char shown[KEY_TEXT_MAX];
+
+	if (!is_comparison(what))
+		return 0;
+	return err_set(
+		KV_EUSAGE,
+		"'%s' is not a search for words: to compare, use --where; "
+		"to find this text, put it in double quotes",
+		key_text(what->text, shown));
 }
 
 static int take_example(void *arg, const struct kv_group *group)

@@ -13,4 +13,7 @@ void hint_at_where(const struct client_search *what);
  * typo may have hidden. */
 void hint_at_miss(kv *db, const struct client_search *what);
 
+/* KV_EUSAGE if the query looks like a condition. */
+int hint_refuse_comparison(const struct client_search *what);
+
 #endif

@@ -5,6 +5,8 @@
 
 #include "arguments.h"
 #include "hints.h"
+#include "members.h"
+#include "proto/json/json.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -32,11 +34,6 @@ static int print_sum(void *arg, const struct kv_sum *sum)
 	struct search_command *job = arg;
 
 	progress_erase(&job->progress);
-	if (job->printer.printed < SAMPLE_GROUPS)
-		sample_group(&job->answer.groups, &sum->group);
-	job->answer.grouped += sum->group.count;
-	job->answer.summed += sum->summed;
-	job->answer.skipped += sum->skipped;
 	return table_print_group(&job->table, sum);
 }
 
@@ -56,6 +53,56 @@ static int explain_reply_limit(void)
 		err_text());
 }
 
+static int ignore_hit(void *arg, const struct kv_hit *hit)
+{
+	(void)arg;
+	(void)hit;
+	return 0;
+}
+
+#define UNKNOWN_COLUMNS 2
+
+static int find_columns(void *arg, const struct kv_hit *hit)
+{
+	struct table *t = &((struct search_command *)arg)->table;
+
+	if (hit != NULL)
+		return table_find_columns(t, hit);
+	return table_lacks(t) != NULL ? UNKNOWN_COLUMNS : 0;
+}
+
+/* No match has the member. If no other value has it either, the store refuses
+ * to sort by it, and suggests a name. */
+static int check_column(const struct search_command *job, kv *db,
+			const struct table_column *c)
+{
+	const struct kv_search one = {.prefix = job->search.prefix,
+				      .prefix_len = job->search.prefix_len,
+				      .limit = 1};
+	struct client_search what = {.options = &one, .nwhere = 1};
+	struct buf name = {0}, order = {0};
+	const char *condition;
+	uint64_t total = 0;
+	int r;
+
+	members_name(&name, c->path);
+	json_write_string(&order, buf_slice(&name));
+	buf_append_char(&order, '\0');
+	condition = order.data;
+	what.where = &condition;
+	r = buf_failed(&name) || buf_failed(&order)
+		    ? err_no_memory("the columns")
+		    : client_search(db, &what, NULL, NULL, &total);
+	if (r == 0 && total == 0) {
+		what.nwhere = 0;
+		what.sort = slice_str(condition);
+		r = client_search(db, &what, ignore_hit, NULL, NULL);
+	}
+	buf_release(&name);
+	buf_release(&order);
+	return r;
+}
+
 static int search(struct search_command *job, kv *db, uint64_t *total)
 {
 	struct client_search *what = &job->what;
@@ -67,7 +114,18 @@ static int search(struct search_command *job, kv *db, uint64_t *total)
 		what->on_group = print_group;
 	progress_begin(&job->progress, STDERR_FILENO, 0);
 	client_on_progress(db, show_progress, &job->progress);
+	what->preview = table_lacks(&job->table) != NULL ? find_columns : NULL;
 	r = client_search(db, what, job->count ? NULL : print_hit, job, total);
+	if (r == UNKNOWN_COLUMNS) {
+		struct table_column *c;
+
+		for (r = 0; r == 0 && (c = table_lacks(&job->table)) != NULL;
+		     c->seen = true)
+			r = check_column(job, db, c);
+		what->preview = NULL;
+		if (r == 0)
+			r = client_search(db, what, print_hit, job, total);
+	}
 	progress_erase(&job->progress);
 	if (kv_search_was_stale(db))
 		fprintf(stderr, "kv-search: stale answer: the node may lack "
@@ -95,26 +153,16 @@ static int run(struct search_command *job)
 		s->unmark = HIT_UNMARK;
 	}
 	r = search(job, db, &total);
-	if (r == 0) {
+	if (r == 0)
 		table_print_header(&job->table);
-		job->answer.matches =
-			total != 0 || job->table.sums ? total : p->printed;
-		job->answer.db = db;
-		job->answer.progress = &job->progress;
-		warn_about_query(&job->answer);
-	}
 	client_on_progress(db, NULL, NULL);
 	if (r == 0 && job->count)
 		buf_printf(&p->out.buf, "%" PRIu64 "\n", total);
 	else if (r == 0 && p->printed == 0)
 		r = KV_ENOTFOUND;
-	if (r == 0 || r == KV_ENOTFOUND) {
-		bool is_watched = isatty(STDERR_FILENO);
-
-		if (is_watched || job->what.field.len != 0)
-			hint_at_where(&job->what);
-		if (is_watched && p->printed == 0 && total == 0 &&
-		    job->answer.nwarnings == 0)
+	if ((r == 0 || r == KV_ENOTFOUND) && isatty(STDERR_FILENO)) {
+		hint_at_where(&job->what);
+		if (p->printed == 0 && total == 0)
 			hint_at_miss(db, &job->what);
 	}
 	kv_close(db);
@@ -123,13 +171,13 @@ static int run(struct search_command *job)
 
 int main(int argc, char **argv)
 {
-	struct search_command job = {
-		.where.read_only = true,
-		.answer = {.what = &job.what, .table = &job.table}};
+	struct search_command job = {.where.read_only = true};
 	int r;
 
 	program_begin();
 	r = arguments_parse(&job, argc, argv);
+	if (r == 0 && (job.count || job.what.field.len != 0))
+		r = hint_refuse_comparison(&job.what);
 	out_init(&job.printer.out, STDOUT_FILENO, "standard output");
 	r = r != 0 ? program_fail(r) : program_end(&job.printer.out, run(&job));
 	arguments_release(&job);

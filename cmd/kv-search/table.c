@@ -154,6 +154,20 @@ static void collect_members(struct table *t, struct slice value)
 	}
 }
 
+struct table_column *table_lacks(const struct table *t)
+{
+	for (size_t i = 0; i < t->ncolumns; i++)
+		if (!t->columns[i].seen && !t->columns[i].is_key)
+			return &t->columns[i];
+	return NULL;
+}
+
+int table_find_columns(struct table *t, const struct kv_hit *hit)
+{
+	collect_members(t, slice_of(hit->value, hit->value_len));
+	return table_lacks(t) == NULL;
+}
+
 static void append_member(struct buf *out, const struct table_column *c)
 {
 	buf_append_str(out, c->count == 0 ? "null" : c->count > 1 ? "[" : "");

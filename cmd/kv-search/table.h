@@ -44,6 +44,11 @@ struct table {
 int table_add_columns(struct table *t, const char *list);
 void table_release(struct table *t);
 
+/* The first member that no row has had; or NULL. */
+struct table_column *table_lacks(const struct table *t);
+/* Notes the members of a row. Returns 1 once none is lacking, else 0. */
+int table_find_columns(struct table *t, const struct kv_hit *hit);
+
 /* Prints the header of CSV, unless a row has done so. */
 void table_print_header(struct table *t);
 int table_print_hit(struct table *t, const struct kv_hit *hit);

@@ -253,7 +253,8 @@ static void add_bulk_options(struct job *job)
 		 "except for a dump or with --chunk or --per-tag. With it:",
 		 .given = &job->modes[BULK]},
 		{"format", 0, "F",
-		 "tsv (the default), raw, csv, env, json, object, consul, "
+		 "tsv (the default, except for files named .csv, .json, .jsonl "
+		 "or .env), raw, csv, env, json, object, consul, "
 		 "etcd, nul, dump or changes (of kv-watch --json)",
 		 .take = take_format},
 		{"json", 'j', NULL, "--format json: objects with key and value",
@@ -265,7 +266,8 @@ static void add_bulk_options(struct job *job)
 		 .given = &in->flattens, .take = take_flatten},
 		{"key", 0, "COLUMN",
 		 "csv, json: the key's column, several such as city,day, or "
-		 "@row to number the rows; the value is the row as JSON",
+		 "@row to number the rows (the default); the value is the row "
+		 "as JSON",
 		 .text = &in->key_column},
 		{"value", 0, "COLUMN", "csv, json: the value's column instead",
 		 .text = &in->value_column},
@@ -284,14 +286,14 @@ static void add_bulk_options(struct job *job)
 		{"no-quotes", 0, NULL, "csv: quotes are ordinary characters",
 		 .given = &in->unquoted},
 		{"numbers", 0, NULL,
-		 "csv with --key: store columns of numbers as JSON numbers",
-		 .given = &in->numbers},
+		 "csv: store numbers as JSON numbers (the default)",
+		 .commands = NULL},
 		{"type", 0, "COLUMN=TYPE",
-		 "with --numbers: text, number, decimal-point, decimal-comma, "
+		 "csv: text, number, decimal-point, decimal-comma, "
 		 "or dates as dmy or mdy",
 		 .take = take_type, .repeats = true},
 		{"skip-lines", 0, "N", "csv: skip the first N lines",
-		 .number = &in->skip_lines},
+		 .given = &in->has_skip_lines, .number = &in->skip_lines},
 		{"skip-row", 0, "LABEL",
 		 "csv: skip rows with this key or first cell",
 		 .take = take_skip_row, .repeats = true},
@@ -304,11 +306,10 @@ static void add_bulk_options(struct job *job)
 		{"prefix", 'p', "P", "put P before each key",
 		 .text = &in->prefix},
 		{"replace", 0, "P", "delete other keys that begin with P",
-		 .given = &in->must_be_whole, .text = &job->replace,
-		 .abbreviation = 1},
+		 .text = &job->replace, .abbreviation = 1},
 		{"force", 'f', NULL,
-		 "allow an empty P or dump with --replace; let a dump "
-		 "overwrite newer jobs",
+		 "allow an empty P or dump with --replace; load input that "
+		 "looks like a mistake",
 		 .given = &job->force},
 		{"chunk", 'c', "N", "write N records at a time",
 		 .number = &job->chunk, .min = 1, .abbreviation = 1},
@@ -356,16 +357,17 @@ static int check_input(const struct job *job)
 	if (o->ragged && o->format != INPUT_CSV)
 		return err_set(KV_EUSAGE,
 			       "--ragged requires --bulk --format csv");
-	if (o->header != NULL &&
-	    (o->format != INPUT_CSV || o->key_column == NULL))
-		return err_set(KV_EUSAGE,
-			       "--header requires --format csv and --key");
+	if ((o->header != NULL || o->types.n != 0) && o->format != INPUT_CSV)
+		return err_set(
+			KV_EUSAGE,
+			"--header and --type require --bulk --format csv");
 	if (o->encoding != NULL && (mode_of(job) != BULK || o->redis != NULL ||
 				    o->format >= INPUT_NUL))
 		return err_set(KV_EUSAGE,
 			       "--encoding requires --bulk and a text format");
-	if (o->types.n != 0 && !o->numbers)
-		return err_set(KV_EUSAGE, "--type requires --numbers");
+	if (o->types.n != 0 && o->value_column != NULL)
+		return err_set(KV_EUSAGE,
+			       "--type cannot be combined with --value");
 	if (o->redis != NULL && (mode_of(job) != BULK || job->noperands != 0 ||
 				 job->input.has_format ||
 				 job->replace != NULL || job->database.chosen))
@@ -388,10 +390,6 @@ static int check_input(const struct job *job)
 			"--key requires --bulk with --format csv or --json");
 	if (o->value_column != NULL && o->key_column == NULL)
 		return err_set(KV_EUSAGE, "--value requires --key");
-	if (o->numbers && (o->format != INPUT_CSV || o->key_column == NULL ||
-			   o->value_column != NULL))
-		return err_set(KV_EUSAGE, "--numbers requires --format csv and "
-					  "--key, without --value");
 	return o->encoding != NULL ? text_check_encoding(o->encoding) : 0;
 }
 
@@ -597,7 +595,8 @@ static int set_bulk(const struct job *job, struct out *out)
 
 	if (o.input.redis != NULL)
 		o.input.format = INPUT_REDIS;
-	o.input.warns_of_all = job->check_only;
+	o.input.force = job->force;
+	o.input.has_ttl = job->write.ttl_ms != 0;
 	o.input.redis_keys = &keys;
 	o.input.timeout_ms = open_timeout_ms(&job->where);
 	r = bulk_load(&job->where, job->operands[0], &o, &count);
@@ -647,6 +646,8 @@ int main(int argc, char **argv)
 	options_add_database(&job.options, &job.database);
 	options_add_client(&job.options, &job.where, NULL);
 	options_parse(&job.options, argc, argv);
+	if (mode_of(&job) == BULK && job.noperands == 1)
+		reader_choose_format(&job.input, job.operands[0]);
 	r = check_input(&job);
 	if (r == 0)
 		r = check_options(&job);

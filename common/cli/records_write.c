@@ -272,19 +272,26 @@ static int write_nul(struct buf *out, struct slice key,
 /* ---- CSV ---- */
 
 /* A spreadsheet evaluates a cell with one of these in front, unless it is a
- * plain number. Some skip spaces first. */
+ * negative amount. Some skip spaces first. */
 static bool may_be_formula(struct slice s)
 {
-	size_t at = 0;
+	size_t at = 0, end = s.len;
 	bool is_number = true;
 
 	while (at < s.len && strchr(" \t\n", s.data[at]) != NULL)
 		at++;
 	if (at == s.len || strchr("=+-@", s.data[at]) == NULL)
 		return false;
-	for (size_t i = 1; i < s.len; i++)
-		is_number &= s.data[i] == '.' ||
-			     (s.data[i] >= '0' && s.data[i] <= '9');
+	/* A currency such as EUR may follow; it can call nothing. */
+	while (end > 1 && end + 3 > s.len && s.data[end - 1] >= 'A' &&
+	       s.data[end - 1] <= 'Z')
+		end--;
+	if (s.data[end - 1] != ' ')
+		end = s.len;
+	for (size_t i = 1; i < end; i++)
+		is_number &= (signed char)s.data[i] < 0 ||
+			     (s.data[i] != '\0' &&
+			      strchr("0123456789.,' $%", s.data[i]) != NULL);
 	return !is_number || s.data[0] != '-';
 }
 
@@ -293,8 +300,10 @@ static void write_csv_text(struct buf *out, struct slice s, bool exact)
 	const unsigned char *p = (const unsigned char *)s.data;
 
 	for (size_t at = 0, n; at < s.len; at += n) {
-		bool is_plain = exact || (p[at] >= ' ' && p[at] <= '~') ||
-				p[at] == '\t' || p[at] == '\n';
+		bool is_plain =
+			exact || (p[at] >= ' ' && p[at] <= '~') ||
+			p[at] == '\t' || p[at] == '\n' ||
+			(p[at] == '\r' && at + 1 < s.len && p[at + 1] == '\n');
 
 		n = is_plain ? 1 : text_sequence(p + at, s.len - at);
 		buf_append(out, p + at, n);

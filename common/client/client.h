@@ -121,6 +121,9 @@ struct client_search {
 	bool similar;
 	kv_group_fn *on_group; /* takes the place of `fn`, with `count_by` */
 	kv_sum_fn *on_sum;     /* takes the place of both, with `sum` */
+	/* If there are hits, it gets them before `fn` until it returns 1, and
+	 * then NULL. Its result for that ends the search, unless it is 0. */
+	kv_hit_fn *preview;
 };
 int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		  void *arg, uint64_t *total);

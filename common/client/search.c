@@ -112,6 +112,15 @@ static int tell_all(const struct reply *reply, kv_hit_fn *fn, void *arg)
 		       : client_damaged(&(struct item){.key = damaged->key});
 }
 
+static int preview(const struct reply *reply, const struct client_search *what,
+		   void *arg)
+{
+	if (what->preview == NULL || reply->nhits == 0)
+		return 0;
+	(void)tell_all(reply, what->preview, arg); /* damage is met again */
+	return what->preview(arg, NULL);
+}
+
 static int tell_groups(const struct reply *reply,
 		       const struct client_search *what, void *arg)
 {
@@ -235,7 +244,7 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		*total = reply.count;
 	if (what->on_group != NULL || what->on_sum != NULL)
 		r = tell_groups(&reply, what, arg);
-	else if (fn != NULL)
+	else if (fn != NULL && (r = preview(&reply, what, arg)) == 0)
 		r = tell_all(&reply, fn, arg);
 	return r == 0 && q.skip_damaged ? err_set(KV_EDAMAGED, "%s", why) : r;
 }

@@ -110,14 +110,6 @@ int draft_begin(struct engine *e, struct scope *s)
 {
 	struct draft *d = &e->draft;
 
-	if (d->changes != s->view->changes || s->query->rights != NULL ||
-	    buf_failed(&d->prefix) ||
-	    !slice_eq(buf_slice(&d->prefix), s->query->prefix)) {
-		draft_release(d);
-		buf_append_slice(&d->prefix, s->query->prefix);
-	}
-	/* What one user may see says nothing about the next query. */
-	d->changes = s->query->rights == NULL ? s->view->changes : UINT64_MAX;
 	if (!d->is_counted) /* they were under small prefixes */
 		d->scan.passes = 0;
 	d->scan.prefixes = buf_slice(&e->prefixes);
@@ -129,13 +121,6 @@ int draft_begin(struct engine *e, struct scope *s)
 
 void draft_release(struct draft *d)
 {
-	buf_release(&d->prefix);
 	buf_release(&d->scan.ranges);
-	buf_release(&d->scan.types);
-	d->scan.common_path = PATH_ROOT;
-	buf_release(&d->scan.conditions);
-	buf_release(&d->scan.hits);
-	buf_release(&d->scan.sorted);
-	buf_release(&d->scan.ends[0]);
-	buf_release(&d->scan.ends[1]);
+	buf_release(&d->scan.sample);
 }

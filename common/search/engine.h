@@ -36,9 +36,7 @@ struct merge_job;
 /* See draft.c. */
 struct draft {
 	struct log_scan scan;
-	struct buf prefix; /* of its queries */
-	uint64_t changes;  /* store_live_changes() when it was begun */
-	bool is_counted;   /* in the directory's attribute */
+	bool is_counted; /* in the directory's attribute */
 };
 
 struct engine {

@@ -151,7 +151,7 @@ static int check_item(const struct engine *e, const struct scope *s,
 	    hit_at(s, slot, offset) != HIT_NONE)
 		return 0;
 	r = view_value(vs, &item);
-	if (r == 0 && (item.vector.len != 0 || text_is_utf8(item.value)))
+	if (r == 0 && (item.vector.len != 0 || text_is_searchable(item.value)))
 		*recovered = true;
 	return r == KV_EDAMAGED ? scope_cannot_read(s, item.key) : r;
 }

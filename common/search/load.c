@@ -26,9 +26,8 @@
 #define LANGUAGE_MAX 63u
 #define SETTINGS_MAX (SETTINGS_HEADER + 1 + LANGUAGE_MAX)
 
-/* Part of the signature. Parts without it may have indexed an unreadable value
- * as an empty one, and nothing shows which. */
-#define INDEXER_REVISION " revision 2"
+/* Part of the signature: raise it when the terms of a value change. */
+#define INDEXER_REVISION " revision 3"
 
 struct load_job {
 	struct job job;

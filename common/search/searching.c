@@ -7,7 +7,7 @@
  * server, the search builds the whole index.
  */
 #include "search/engine.h"
-#include "search/filter/member.h"
+#include "search/filter/names.h"
 #include "search/filter/select.h"
 #include "search/find.h"
 
@@ -188,6 +188,20 @@ static int take_store(struct secondary_search *s)
 	return s->backlog != 0 ? indexer_init(&s->indexer, e, s->view) : 0;
 }
 
+static int check_prefix(const struct engine *e, struct slice prefix)
+{
+	char shown[KEY_TEXT_MAX];
+
+	if (prefix.len == 0 || e->prefixes.len == 0 ||
+	    index_wants_key(buf_slice(&e->prefixes), prefix))
+		return 0;
+	return err_set(
+		KV_EUSAGE,
+		"the server does not index all keys under '%s': add that "
+		"prefix to its --search",
+		key_text(prefix, shown));
+}
+
 int searching_begin(struct secondary *x, const struct search_query *query,
 		    struct secondary_search **out)
 {
@@ -199,7 +213,9 @@ int searching_begin(struct secondary *x, const struct search_query *query,
 		return err_set(KV_ETOOBIG,
 			       "query too long: the limit is %u bytes",
 			       SEARCH_TEXT_MAX);
-	r = prepare(e);
+	r = check_prefix(e, query->prefix);
+	if (r == 0)
+		r = prepare(e);
 	if (r != 0)
 		return r;
 	s = calloc(1, sizeof(*s));
@@ -315,6 +331,30 @@ static int catch_up(struct secondary_search *s)
 	return 0;
 }
 
+/* After a search in one member has found nothing. If no value has that member,
+ * it is a mistake if it looks like a typo, or the words are found elsewhere. */
+static int check_field(struct secondary_search *s, struct search_query *query)
+{
+	const struct where_word name = {.text = query->field};
+	struct answer anywhere = {0};
+	int r = member_sees_field(&s->scope, query->field);
+
+	if (r != 0)
+		return r < 0 ? r : 0;
+	query->field.len = 0;
+	query->limit = 0;
+	select_release(&s->scope);
+	r = search_filters(query) ? select_documents(&s->scope) : 0;
+	if (r == 0)
+		r = find_answer(&s->scope, &s->engine->embedder, s->like,
+				&anywhere);
+	if (r == 0)
+		r = anywhere.result.total != 0 ? names_refuse(&s->scope, name)
+					       : names_check(&s->scope, name);
+	answer_release(&anywhere);
+	return r;
+}
+
 static int run_query(struct secondary_search *s)
 {
 	struct scope *scope = &s->scope;
@@ -329,6 +369,8 @@ static int run_query(struct secondary_search *s)
 	if (r == 0)
 		r = find_answer(scope, &s->engine->embedder, s->like,
 				&s->answer);
+	if (r == 0 && query.field.len != 0 && s->answer.result.total == 0)
+		r = check_field(s, &query);
 	select_release(scope);
 	scope->query = asked;
 	buf_release(&field);

@@ -254,7 +254,11 @@ int where_parse_order(struct slice text, struct where_order *order)
 		order->n++;
 		key->descending = slice_has_prefix(rest, slice_str("-"));
 		rest = slice_from(rest, key->descending);
-		wrong = take_path(&rest, ".,", &key->path);
+		key->as_text = accept(&rest, "text(");
+		wrong = take_path(&rest, key->as_text ? ".)" : ".,",
+				  &key->path);
+		if (wrong == NULL && key->as_text && !accept(&rest, ")"))
+			wrong = "a parenthesis is not closed";
 		if (wrong != NULL || rest.len == 0)
 			break;
 		if (!accept(&rest, ","))

@@ -41,12 +41,16 @@ struct where {
 	struct where_word path, operand;
 };
 
+/* No value has this member, so an order by it is that of the keys. */
+#define WHERE_KEY_ORDER "\"\\u0000\""
+
 /* Paths between commas, each after a dash if it is descending. */
 struct where_order {
 	size_t n;
 	struct where_order_key {
 		struct where_word path;
 		bool descending;
+		bool as_text; /* it was written as text(PATH) */
 	} keys[WHERE_ORDER_MAX];
 };
 

@@ -77,7 +77,7 @@ spawn_server() {
 	local ready extra
 
 	read -r -a extra <<<"${KV_SERVE_OPTIONS:-}"
-	[ -z "${KV_TEST_POOL:-}" ] || extra+=(--rados "$pool-$store")
+	[[ -z ${KV_TEST_POOL:-} || " $* " == *' --rados '* ]] || extra+=(--rados "$pool-$store")
 	[[ -z ${KV_TEST_POOL:-} || -n ${no_change_log:-} ]] || extra+=(--change-log)
 	rm -f "$store.ready"
 	mkfifo "$store.ready"

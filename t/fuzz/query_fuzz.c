@@ -117,7 +117,7 @@ static struct part *build(const struct log_view *v, struct slice texts,
 		struct stored_item item = {.key = slice_str("k"),
 					   .value = next_line(&texts)};
 
-		if (!text_is_utf8(item.value))
+		if (!text_is_searchable(item.value))
 			continue;
 		demand(builder_add(b, &item, 32ull * n) == 0);
 		lines[n++] = item.value;

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "cli/batch.h"
 #include "cli/load/compare.h"
+#include "cli/load/numbered.h"
 #include "cli/load/replace.h"
 #include "cli/load/replay.h"
 #include "cli/load/restore.h"
@@ -300,58 +301,6 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
-/* Whether each member of `old` is in the row, with or without its --type. */
-static bool is_same_row(struct slice old, struct slice row,
-			struct slice untyped)
-{
-	size_t len;
-
-	if (untyped.len == 0 || old.len < 3)
-		return slice_eq(old, row);
-	for (const char *at = old.data + 1, *end = old.data + old.len; at < end;
-	     at += len) {
-		const char *next = memmem(at, (size_t)(end - at), ",\"", 2);
-
-		len = (size_t)((next != NULL ? next + 1 : end) - at);
-		if (memmem(row.data, row.len, at, len) == NULL &&
-		    memmem(untyped.data, untyped.len, at, len) == NULL)
-			return false;
-	}
-	return old.data[0] == '{';
-}
-
-/* Every import numbers its rows from 1. The same file may be loaded again, and
- * a user who cannot read the old rows may still write. */
-static int warn_of_overwrite(struct load *l)
-{
-	const struct change *rows = l->batch.changes;
-	struct slice keys[SAMPLED_ROWS];
-	struct request req = {.op = OP_MGET,
-			      .keys = keys,
-			      .nkeys = MIN(l->batch.count, SAMPLED_ROWS)};
-	struct reply reply;
-	int r;
-
-	for (size_t i = 0; i < req.nkeys; i++)
-		keys[i] = rows[i].key;
-	r = client_ask(l->db, &req, &reply);
-	for (size_t i = 0; r == 0 && i < MIN(req.nkeys, reply.nitems); i++) {
-		if (!reply.items[i].found ||
-		    is_same_row(reply.items[i].value, rows[i].value,
-				reader_untyped_row(l->reader, i)))
-			continue;
-		progress_erase(&l->progress);
-		err_set(0,
-			"warning: overwriting rows of an earlier import, such "
-			"as '%s'; give each file its own --prefix, or delete "
-			"all old rows with --replace",
-			key_text(keys[i], (char[KEY_TEXT_MAX]){0}));
-		l->options->input.warn();
-		break;
-	}
-	return r == KV_ETIMEOUT || r == KV_EUNREACHABLE ? r : 0;
-}
-
 static int store_batch(struct load *l)
 {
 	struct request req = {
@@ -373,9 +322,9 @@ static int store_batch(struct load *l)
 					 "kv-del --prefix to delete keys");
 	if (l->db == NULL)
 		r = open_store(l);
-	if (r == 0 && l->stored == 0 && l->batch.count != 0 && !req.has_range &&
+	if (r == 0 && !req.has_range && !l->options->force &&
 	    reader_numbers_rows(l->reader))
-		r = warn_of_overwrite(l);
+		r = numbered_check(l->db, &req);
 	if (l->options->chunk == 0 && l->stored == 0 && !is_redis(l) &&
 	    reader_input_bytes(l->reader) < SHOWN_FROM)
 		l->progress.fd = -1;
@@ -388,7 +337,7 @@ static int store_batch(struct load *l)
 	}
 	if (req.has_range && l->batch.count == 0)
 		req.op = OP_DELETE;
-	if (r == 0 && (l->batch.count != 0 || req.has_range))
+	if (r == 0 && (req.nchanges != 0 || req.has_range))
 		r = is_dump(l) ? restore_store(&l->restore, &req, &reply)
 			       : client_ask(l->db, &req, &reply);
 	if (r == 0)

@@ -1,26 +1,22 @@
 /*
- * csv.c - the format csv: makes records of rows. With --numbers it reads the
- * input twice, because the last row can decide the type of a column.
+ * csv.c - the format csv: makes records of rows. It reads a sheet twice,
+ * because the last row can decide the type of a column.
  */
 #include "cli/load/csv_layout.h"
 
 #include "cli/load/csv_header.h"
 #include "cli/sheet/cell.h"
-#include "cli/sheet/column.h"
+#include "cli/sheet/row_key.h"
+#include "cli/sheet/totals.h"
 #include "proto/json/json.h"
 
 #include <bsd/stdlib.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 /* A smaller sheet is read twice from memory, and needs no temporary file. */
 #define BUFFERED_MAX (4u << 20)
-
-/* Lines about the types of columns. */
-#define WARNINGS_MAX 4u
-#define UNTYPED_LINES 10000u /* that decide csv.untyped */
 
 struct csv {
 	struct csv_layout layout;
@@ -28,9 +24,10 @@ struct csv {
 	struct csv_header header;
 	struct csv_row members; /* the names as JSON, with their colons */
 	struct buf made_key, object;
-	uint64_t skipped_line;	      /* the last that --skip-row has named */
-	struct sheet_column *types;   /* with --numbers; or NULL */
-	struct sheet_column *untyped; /* the same, as if without --type */
+	struct sheet_column *types; /* of a sheet; or NULL */
+	struct totals totals;
+	struct buf totals_lines; /* a uint64_t each, in ascending order */
+	size_t next_total;	 /* the first of those that is not behind */
 };
 
 static int next_row(struct source *s, struct csv_rows *rows)
@@ -93,10 +90,13 @@ static int begin(struct source *s, struct csv *c)
 
 	c->header.value = 1;
 	c->header.columns = 2;
+	c->header.key_names = s->options->key_column;
 	if (s->options->header != NULL)
 		r = csv_header_parse(s, &c->header);
 	if (r == 0)
 		r = csv_layout_find(s, &c->header.names, &c->layout);
+	if (c->layout.numbers_rows)
+		c->header.key_names = ROW_KEY_NUMBER;
 	if (r == 0)
 		r = csv_rows_open(&c->rows, c->layout.dialect);
 	if (r != 0 || !c->layout.has_header)
@@ -106,7 +106,7 @@ static int begin(struct source *s, struct csv *c)
 		return r;
 	r = csv_header_take(s, &c->header, &c->rows.row);
 	if (r == 0 && (c->layout.is_guess || key_is_position(s, &c->header)))
-		csv_header_doubt(s, &c->header, c->layout.header_has_data);
+		r = csv_header_doubt(s, &c->header, c->layout.header_has_data);
 	return r;
 }
 
@@ -139,9 +139,8 @@ static int check_shape(struct source *s, const struct csv *c)
 		return source_fail(
 			s, KV_EDATA,
 			"%zu columns instead of a key and a value: "
-			"name the key's column with --key (and the columns "
-			"with --header, if the first row is data), or quote "
-			"cells that contain the delimiter",
+			"quote cells that contain the delimiter, or name the "
+			"columns with --header",
 			n);
 	if ((row->n < c->header.columns && !s->options->ragged) ||
 	    n > c->header.columns)
@@ -188,16 +187,6 @@ static const char *quotable(struct slice word, char room[EXCERPT_MAX])
 	return room;
 }
 
-static void warn_of_totals(struct source *s, struct slice label)
-{
-	char shown[EXCERPT_MAX];
-
-	source_warn(s, WARN_TOTALS,
-		    "this looks like a totals row, but is read as a record; "
-		    "leave it out with --skip-row '%s'",
-		    quotable(label, shown));
-}
-
 static struct slice first_label(const struct csv *c)
 {
 	struct slice first = slice_str("");
@@ -214,47 +203,111 @@ static struct slice key_label(const struct csv *c)
 		       : cell_trim(csv_cell(&c->rows.row, c->header.key));
 }
 
+static size_t count_delimiters(struct slice line, const struct csv_rows *rows)
+{
+	size_t n = 0;
+
+	/* One before a space is punctuation. */
+	for (size_t i = 0; i < line.len; i++)
+		n += line.data[i] == rows->delimiter &&
+		     (rows->padding == PAD_CELLS || i + 1 == line.len ||
+		      line.data[i + 1] != ' ');
+	return n;
+}
+
+/* Whether each line of the cell in that column would be a whole row if its
+ * quotes were text. */
+static bool has_swallowed_rows(const struct csv *c, size_t column)
+{
+	struct slice rest = csv_cell(&c->rows.row, column);
+	size_t last = c->rows.row.n - 1, expected = last - column, lines = 1;
+	const char *end;
+
+	if (memchr(rest.data, '"', rest.len) != NULL)
+		return false;
+	for (; (end = memchr(rest.data, '\n', rest.len)) != NULL; lines++) {
+		struct slice line =
+			slice_of(rest.data, (size_t)(end - rest.data));
+
+		if (count_delimiters(line, &c->rows) != expected)
+			return false;
+		rest = slice_from(rest, line.len + 1);
+		expected = last;
+	}
+	return last != 0 && lines > (last == 1 ? 2 : 1) &&
+	       count_delimiters(rest, &c->rows) == column;
+}
+
+/* Values may be tables themselves, so only a sheet's cells are checked. */
+static int check_quotes(struct source *s, const struct csv *c)
+{
+	if (!c->rows.has_quotes || s->lines < s->line ||
+	    c->header.key_names == NULL || s->options->force)
+		return 0;
+	for (size_t i = 0; i < c->rows.row.n; i++)
+		if (has_swallowed_rows(c, i))
+			return source_fail(
+				s, KV_EDATA,
+				"a quote in column %zu seems to swallow the "
+				"next "
+				"rows: --no-quotes reads quotes as text, and "
+				"--force stores the cell",
+				i + 1);
+	return 0;
+}
+
 /* A row goes by its key, and by its first cell that is not empty. */
-static bool skips_row(struct source *s, struct csv *c)
+static bool is_skipped(const struct source *s, const struct csv *c)
 {
 	const struct reader_words *skip = &s->options->skip_rows;
-	struct slice key, first;
 
-	if (csv_header_repeats(s, &c->header, &c->rows.row))
-		return true;
-	if (skip->n == 0 && c->header.value != CSV_WHOLE_ROW)
-		return false;
-	key = key_label(c);
-	first = first_label(c);
 	for (size_t i = 0; i < skip->n; i++)
-		if (slice_eq(key, slice_str(skip->words[i])) ||
-		    slice_eq(first, slice_str(skip->words[i]))) {
-			c->skipped_line = s->line;
+		if (slice_eq(key_label(c), slice_str(skip->words[i])) ||
+		    slice_eq(first_label(c), slice_str(skip->words[i])))
 			return true;
-		}
-	if (cell_is_total(key))
-		warn_of_totals(s, key);
-	else if (first.data != key.data && cell_is_total(first))
-		warn_of_totals(s, first);
 	return false;
 }
 
-static int next_record_row(struct source *s, struct csv *c)
+static bool is_known_total(const struct source *s, struct csv *c)
 {
-	int r;
+	const uint64_t *lines = (const void *)c->totals_lines.data;
 
-	do
-		r = next_filled_row(s, &c->rows);
-	while (r == 1 && skips_row(s, c));
-	if (r != 1)
-		return r;
-	if (text_offset(&s->in) == c->layout.own_header_end)
-		source_warn(
-			s, WARN_HEADER,
-			"this looks like a header or title, but is stored "
-			"as a record; leave it out with --skip-lines %" PRIu64,
-			MAX(s->line, s->lines));
-	r = check_shape(s, c);
+	if (c->next_total == c->totals_lines.len / sizeof(*lines) ||
+	    lines[c->next_total] != s->line)
+		return false;
+	c->next_total++;
+	return true;
+}
+
+static int next_data_row(struct source *s, struct csv *c)
+{
+	for (;;) {
+		int r = next_filled_row(s, &c->rows);
+
+		if (r != 1)
+			return r;
+		r = csv_header_repeats(s, &c->header, &c->rows.row);
+		if (r < 0)
+			return r;
+		if (r == 0 && !is_skipped(s, c) && !is_known_total(s, c))
+			return 1;
+		totals_end_group(&c->totals);
+	}
+}
+
+/* Spaces around a key are dropped, unless quotes may have protected them. */
+static struct slice key_of(struct csv *c, uint64_t number)
+{
+	struct slice key =
+		csv_header_key(&c->header, &c->rows.row, number, &c->made_key);
+
+	return c->rows.has_quotes ? key : slice_trim(key);
+}
+
+static int check_row(struct source *s, const struct csv *c)
+{
+	int r = check_shape(s, c);
+
 	if (r == 0 && c->header.value == CSV_WHOLE_ROW &&
 	    c->header.parts.len == 0 &&
 	    csv_cell(&c->rows.row, c->header.key).len == 0)
@@ -262,19 +315,19 @@ static int next_record_row(struct source *s, struct csv *c)
 				   "the key is empty; leave out such rows, "
 				   "as of totals, with --skip-row '', or "
 				   "number the rows with --key @row");
-	return r != 0 ? r : 1;
+	return r != 0 ? r : check_quotes(s, c);
 }
 
-/* ---- the types of columns ---- */
+/* ---- the first pass over a sheet ---- */
 
 static int declare_types(struct source *s, struct csv *c)
 {
-	int r = 0;
+	int r;
 
-	c->types = calloc(c->header.columns, 2 * sizeof(*c->types));
+	c->types = calloc(c->header.columns, sizeof(*c->types));
 	if (c->types == NULL)
 		return source_no_memory(s);
-	c->untyped = c->types + c->header.columns;
+	r = totals_init(&c->totals, c->header.columns);
 	for (size_t i = 0; r == 0 && i < s->options->types.n; i++) {
 		enum sheet_type type;
 		struct slice given;
@@ -289,153 +342,123 @@ static int declare_types(struct source *s, struct csv *c)
 	return r;
 }
 
-static void warn_of_type(struct source *s, const struct csv *c,
-			 const struct sheet_doubt *d)
+/* For the row on s->line. 1: it is to be left out. */
+static int take_verdict(struct source *s, struct csv *c,
+			enum totals_verdict verdict, struct slice label)
 {
-	struct slice name = csv_cell(&c->header.names, d->column);
-	char column[EXCERPT_MAX], cell[EXCERPT_MAX], word[EXCERPT_MAX];
-	char more[48] = "";
+	char shown[EXCERPT_MAX];
 
-	if (d->cells->count > 1)
-		snprintf(more, sizeof(more), " (and %" PRIu64 " more)",
-			 d->cells->count - 1);
-	s->line = d->cells->line;
-	source_warn(s, WARN_TYPE,
-		    "column '%s': '%s'%s %s; decide with --type '%s=%s' or =%s",
-		    excerpt(name, column),
-		    excerpt(slice_str(d->cells->cell), cell), more, d->what,
-		    quotable(name, word), d->type, d->other_type);
+	if (verdict == TOTALS_NO || s->options->force)
+		return 0;
+	if (verdict == TOTALS_PERHAPS)
+		return source_fail(
+			s, KV_EDATA,
+			"this row has the sums of others: leave it out "
+			"with --skip-row '%s', or store it with --force",
+			quotable(label, shown));
+	source_warn(s, WARN_TOTALS,
+		    "skipping this row, and any other that has the sums of the "
+		    "rows");
+	buf_append(&c->totals_lines, &s->line, sizeof(s->line));
+	c->next_total++;
+	return buf_failed(&c->totals_lines) ? source_no_memory(s) : 1;
 }
 
-static void note_doubt(void *doubts, const struct sheet_doubt *d)
+static int compare_lines(const void *a, const void *b)
 {
-	buf_append(doubts, d, sizeof(*d));
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
 }
 
-/* Of many, it shows a few of different kinds. The last ones matter most,
- * because they are about the values of numbers. */
-static void warn_of_types(struct source *s, const struct csv *c,
-			  const struct buf *doubts)
-{
-	const struct sheet_doubt *all = (const void *)doubts->data;
-	size_t n = doubts->len / sizeof(*all), shown = 0;
-	const char *kinds[WARNINGS_MAX - 1];
-
-	if (n <= WARNINGS_MAX || s->options->warns_of_all) {
-		for (size_t i = 0; i < n; i++)
-			warn_of_type(s, c, &all[i]);
-		return;
-	}
-	for (size_t i = n; i-- > 0 && shown < WARNINGS_MAX - 1;) {
-		size_t k = 0;
-
-		while (k < shown && strcmp(kinds[k], all[i].what) != 0)
-			k++;
-		if (k == shown) {
-			kinds[shown++] = all[i].what;
-			warn_of_type(s, c, &all[i]);
-		}
-	}
-	err_set(0,
-		"warning: %zu more warnings about columns; --check-only lists "
-		"them",
-		n - shown);
-	if (s->options->warn != NULL)
-		s->options->warn();
-}
-
-struct subtotals {
-	uint64_t count, line; /* of the first */
-	char advice[ERR_TEXT_MAX / 2];
+/* The first and the last row. */
+struct end_row {
+	uint64_t line;
+	struct buf label, first;
 };
 
-/* A label alone proves nothing: "Total Recall" is a film. */
-static void check_subtotal(const struct csv *c, const struct sheet *sheet,
-			   uint64_t line, struct subtotals *found)
+static int judge_ends(struct source *s, struct csv *c, struct end_row ends[2])
 {
-	size_t used = strlen(found->advice);
-	char shown[EXCERPT_MAX];
-	struct slice label;
+	int r = 0;
 
-	if (!sheet_has_subtotals(sheet, line))
-		return;
-	label = cell_names_total(key_label(c)) ? key_label(c) : first_label(c);
-	if (!cell_names_total(label))
-		return;
-	sheet_begin_group(sheet);
-	if (found->count++ == 0)
-		found->line = line;
-	if (used + strlen(quotable(label, shown)) + sizeof(" --skip-row ''") <=
-	    sizeof(found->advice))
-		snprintf(found->advice + used, sizeof(found->advice) - used,
-			 " --skip-row '%s'", shown);
+	for (size_t i = 0; i < 2 && r == 0; i++) {
+		s->line = ends[i].line;
+		r = take_verdict(s, c,
+				 totals_judge_end(&c->totals, i == 1,
+						  buf_slice(&ends[i].label)),
+				 buf_slice(&ends[i].first));
+	}
+	if (c->next_total > 1)
+		qsort(c->totals_lines.data, c->next_total, sizeof(uint64_t),
+		      compare_lines);
+	c->next_total = 0;
+	return MIN(r, 0);
 }
 
-/* An invalid row only ends this pass. The second reports it, after the chunks
- * before it have been stored. */
-static int infer_types(struct source *s, struct csv *c)
+static int observe_row(struct source *s, struct csv *c, struct end_row ends[2])
 {
-	struct buf doubts = {0};
-	const struct sheet sheet = {c->types, c->header.columns,
-				    c->rows.delimiter, note_doubt, &doubts};
-	struct subtotals subtotals = {0};
-	struct buf keys[2] = {0}; /* of the first row and the last */
-	uint64_t lines[2] = {0};
+	struct end_row *end = &ends[ends[0].line != 0];
+	struct slice first = first_label(c);
 	int r;
 
-	while ((r = next_record_row(s, c)) == 1) {
-		size_t end = lines[0] != 0;
-
-		if (c->skipped_line > MAX(lines[0], lines[1]))
-			sheet_begin_group(&sheet);
-		for (size_t i = 0; i < c->header.columns; i++) {
-			struct slice cell = csv_cell(&c->rows.row, i);
-
-			sheet_column_observe(&c->types[i], cell, s->line);
-			if (c->types[i].declared != SHEET_INFERRED &&
-			    s->line < UNTYPED_LINES)
-				sheet_column_observe(&c->untyped[i], cell,
-						     s->line);
-		}
-		check_subtotal(c, &sheet, s->line, &subtotals);
-		lines[end] = s->line;
-		buf_clear(&keys[end]);
-		buf_append_slice(&keys[end], key_label(c));
-	}
-	if (r == KV_EDATA || r == KV_ETOOBIG)
-		r = 0;
 	for (size_t i = 0; i < c->header.columns; i++)
-		if (c->types[i].declared == SHEET_INFERRED)
-			c->untyped[i] = c->types[i];
-	sheet_decide(&(struct sheet){c->untyped, sheet.n, sheet.delimiter,
-				     note_doubt, &doubts});
-	doubts.len = 0;
-	sheet_decide(&sheet);
-	if (buf_failed(&doubts))
-		r = source_no_memory(s);
+		sheet_column_observe(&c->types[i], csv_cell(&c->rows.row, i),
+				     s->line);
+	r = take_verdict(s, c,
+			 totals_add(&c->totals, c->types, key_label(c), first),
+			 first);
 	if (r != 0)
-		doubts.len = subtotals.count = 0;
-	warn_of_types(s, c, &doubts);
-	buf_release(&doubts);
-	s->line = subtotals.line;
-	if (subtotals.count != 0)
-		source_warn(
-			s, WARN_SUBTOTALS,
-			"totals rows like this one (%" PRIu64
-			" in all) are read as records; leave them out with%s",
-			subtotals.count, subtotals.advice);
-	for (size_t end = 0; end < 2; end++) {
-		s->line = lines[end];
-		if (r == 0 && s->line != subtotals.line &&
-		    sheet_has_sums(&sheet, s->line))
-			warn_of_totals(s, buf_slice(&keys[end]));
-		buf_release(&keys[end]);
-	}
-	return r;
+		return MIN(r, 0);
+	end->line = s->line;
+	buf_clear(&end->label);
+	buf_clear(&end->first);
+	buf_append_slice(&end->first, first);
+	/* A row of sums may have nothing in the first column. */
+	if (cell_is_total(first) || csv_cell(&c->rows.row, 0).len != 0)
+		buf_append_slice(&end->label, first);
+	/* The second pass refuses an empty key, unless the row is left out. */
+	r = check_shape(s, c);
+	if (r == 0)
+		r = check_quotes(s, c);
+	return r != 0 || s->numbers_rows ? r
+					 : source_check_unique(s, key_of(c, 0));
 }
 
-/* As begin(), but it first reads all rows. */
-static int begin_typed(struct source *s, struct csv *c)
+static int infer_types(struct source *s, struct csv *c)
+{
+	const struct sheet_column *ambiguous;
+	struct end_row ends[2] = {0};
+	char name[EXCERPT_MAX];
+	int r;
+
+	while ((r = next_data_row(s, c)) == 1 &&
+	       (r = observe_row(s, c, ends)) == 0)
+		;
+	if (r == 0)
+		r = judge_ends(s, c, ends);
+	for (size_t i = 0; i < 2; i++) {
+		buf_release(&ends[i].label);
+		buf_release(&ends[i].first);
+	}
+	hash_index_release(&s->seen);
+	s->is_checked = true;
+	ambiguous =
+		sheet_decide(c->types, c->header.columns, c->rows.delimiter);
+	if (r != 0 || ambiguous == NULL)
+		return r;
+	s->line = ambiguous->ambiguous.line;
+	return source_fail(
+		s, KV_EDATA,
+		"the point in '%s' may mark decimals or thousands: decide with "
+		"--type '%s=decimal-point', =decimal-comma or =text",
+		ambiguous->ambiguous.cell,
+		quotable(csv_cell(&c->header.names,
+				  (size_t)(ambiguous - c->types)),
+			 name));
+}
+
+/* Reads all rows after the header, and goes back there. */
+static int survey_sheet(struct source *s, struct csv *c)
 {
 	int r = text_need(&s->in, BUFFERED_MAX);
 	bool is_buffered = s->in.ended;
@@ -443,13 +466,10 @@ static int begin_typed(struct source *s, struct csv *c)
 
 	if (r == 0 && !is_buffered)
 		r = source_keep(s, "the sheet", true);
-	if (r == 0)
-		r = begin(s, c);
-	if (r != 0 || c->header.names.n == 0)
-		return r;
 	offset = text_offset(&s->in);
 	lines = s->lines;
-	r = declare_types(s, c);
+	if (r == 0)
+		r = declare_types(s, c);
 	if (r == 0)
 		r = infer_types(s, c);
 	if (r == 0 && is_buffered)
@@ -469,7 +489,7 @@ static int begin_typed(struct source *s, struct csv *c)
 
 /* ---- values ---- */
 
-static void write_object(struct csv *c, const struct sheet_column *types)
+static void write_object(struct csv *c)
 {
 	for (size_t i = c->members.n; i < c->header.columns; i++) {
 		json_write_string(&c->members.bytes,
@@ -481,7 +501,7 @@ static void write_object(struct csv *c, const struct sheet_column *types)
 	for (size_t i = 0; i < c->header.columns; i++) {
 		struct slice name = csv_cell(&c->header.names, i);
 		struct slice cell = csv_cell(&c->rows.row, i);
-		enum cell_result result = CELL_IS_TEXT;
+		enum cell_result result;
 		size_t before = c->object.len;
 
 		if (name.len == 0 && (cell.len == 0 || i != 0))
@@ -489,9 +509,7 @@ static void write_object(struct csv *c, const struct sheet_column *types)
 		if (before > 1)
 			buf_append_char(&c->object, ',');
 		buf_append_slice(&c->object, csv_cell(&c->members, i));
-		if (types != NULL)
-			result = sheet_column_convert(&types[i], cell,
-						      &c->object);
+		result = sheet_column_convert(&c->types[i], cell, &c->object);
 		if (result == CELL_IS_TEXT)
 			json_write_string(&c->object, cell);
 		else if (result == CELL_IS_MISSING)
@@ -500,46 +518,36 @@ static void write_object(struct csv *c, const struct sheet_column *types)
 	buf_append_char(&c->object, '}');
 }
 
-static void inspect_first(struct source *s, const struct change *c)
-{
-	if (looks_like_header(c) || slice_is_word(c->key, "id"))
-		source_warn(s, WARN_HEADER,
-			    "this looks like a header, but is stored as a "
-			    "record; name its columns with --key and --value");
-	if (slice_has_prefix(c->value, slice_str(" ")))
-		source_warn(s, WARN_SPACES,
-			    "spaces after the delimiter are stored");
-}
-
 static int next_csv(struct source *s, void *state, struct change *out)
 {
 	struct csv *c = state;
 	int r = 0;
 
-	if (!c->rows.is_open)
-		r = s->options->numbers ? begin_typed(s, c) : begin(s, c);
+	if (!c->rows.is_open) {
+		r = begin(s, c);
+		/* Keys and values are assignments if the user has said so. */
+		s->has_rows =
+			c->header.key_names != NULL ||
+			(!s->options->has_format && !c->layout.has_header);
+		if (r == 0 && c->header.value == CSV_WHOLE_ROW)
+			r = survey_sheet(s, c);
+	}
 	if (r == 0)
-		r = next_record_row(s, c);
+		r = next_data_row(s, c);
 	if (r != 1)
 		return r;
-	*out = (struct change){
-		.kind = CHANGE_SET,
-		.key = csv_header_key(&c->header, &c->rows.row, s->records + 1,
-				      &c->made_key),
-		.value = csv_cell(&c->rows.row, c->header.value)};
+	r = check_row(s, c);
+	if (r != 0)
+		return r;
+	*out = (struct change){.kind = CHANGE_SET,
+			       .key = key_of(c, s->records + 1),
+			       .value =
+				       csv_cell(&c->rows.row, c->header.value)};
 	if (buf_failed(&c->made_key))
 		return source_no_memory(s);
-	if (c->header.names.n == 0 && s->records == 0)
-		inspect_first(s, out);
-	if (slice_trim(out->key).len != out->key.len)
-		source_warn(s, WARN_SPACES, "spaces around the key are stored");
 	if (c->header.value != CSV_WHOLE_ROW)
 		return 1;
-	if (s->options->types.n != 0 && s->records < SAMPLED_ROWS) {
-		write_object(c, c->untyped);
-		csv_row_add(&s->untyped, buf_slice(&c->object));
-	}
-	write_object(c, c->types);
+	write_object(c);
 	out->value = buf_slice(&c->object);
 	return buf_failed(&c->object) || csv_row_failed(&c->members)
 		       ? source_no_memory(s)
@@ -555,6 +563,8 @@ static void release(void *state)
 	csv_row_release(&c->members);
 	buf_release(&c->made_key);
 	buf_release(&c->object);
+	buf_release(&c->totals_lines);
+	totals_release(&c->totals);
 	free(c->types);
 }
 

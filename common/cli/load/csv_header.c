@@ -6,6 +6,7 @@
 #include "cli/sheet/cell.h"
 #include "cli/sheet/row_key.h"
 
+#include <inttypes.h>
 #include <strings.h>
 
 static bool is_named(struct slice cell, struct slice name)
@@ -137,9 +138,8 @@ static int choose_key(struct source *s, struct csv_header *h, struct slice list)
 int csv_header_take(struct source *s, struct csv_header *h,
 		    const struct csv_row *row)
 {
-	const char *key = s->options->key_column;
+	const char *key = h->key_names;
 	const char *value = key != NULL ? s->options->value_column : "value";
-	size_t named;
 	int r = 0;
 
 	h->columns = csv_width(row);
@@ -152,19 +152,11 @@ int csv_header_take(struct source *s, struct csv_header *h,
 		return source_no_memory(s);
 	for (size_t i = 0; i < h->columns; i++)
 		hash_index_add(&h->index, hash_name(csv_cell(&h->cells, i)), i);
-	named = h->columns - count_named(&h->cells, h->columns, slice_str(""));
 	h->value = CSV_WHOLE_ROW;
 	if (value != NULL)
 		r = csv_header_find(s, h, slice_str(value), &h->value);
 	if (r == 0)
 		r = choose_key(s, h, slice_str(key != NULL ? key : "key"));
-	if (r == 0 && key == NULL && named > 2)
-		return source_fail(
-			s, KV_EDATA,
-			"the header has %zu columns: --key key stores "
-			"each row as JSON, and with --value value only "
-			"that column",
-			named);
 	if (r == 0)
 		warn_of_names(s, h);
 	return r;
@@ -185,6 +177,10 @@ int csv_header_parse(struct source *s, struct csv_header *h)
 	     csv_rows_end(&rows) != 1 || csv_width(&rows.row) == 0))
 		r = err_set(KV_EUSAGE, "--header requires one line of names "
 				       "with commas, such as id,city,total");
+	if (r == 0 && h->key_names == NULL &&
+	    (rows.row.n != 2 || csv_column(&rows.row, slice_str("key")) == 2 ||
+	     csv_column(&rows.row, slice_str("value")) == 2))
+		h->key_names = ROW_KEY_NUMBER;
 	if (r == 0)
 		r = csv_header_take(s, h, &rows.row);
 	csv_rows_close(&rows);
@@ -200,8 +196,8 @@ void csv_header_release(struct csv_header *h)
 }
 
 /* Years are common names, except for the first column. */
-void csv_header_doubt(struct source *s, const struct csv_header *h,
-		      bool has_data)
+int csv_header_doubt(struct source *s, const struct csv_header *h,
+		     bool has_data)
 {
 	struct cell_number n;
 
@@ -213,11 +209,14 @@ void csv_header_doubt(struct source *s, const struct csv_header *h,
 			    (i == 0 || cell.len != 4 || n.digits != 4 ||
 			     *cell.data > '2');
 	}
-	if (has_data)
-		source_warn(s, WARN_HEADER,
-			    "this row is taken as the header, but "
-			    "looks like a record; name the columns "
-			    "with --header");
+	if (!has_data)
+		return 0;
+	return source_fail(
+		s, KV_EDATA,
+		"this row looks like a record: name the columns with "
+		"--header; if it is the header, also add --skip-lines "
+		"%" PRIu64,
+		s->lines);
 }
 
 /* ---- rows ---- */
@@ -233,8 +232,8 @@ static bool has_name(const struct csv_header *h, struct slice cell)
 	return false;
 }
 
-bool csv_header_repeats(struct source *s, const struct csv_header *h,
-			const struct csv_row *row)
+int csv_header_repeats(struct source *s, const struct csv_header *h,
+		       const struct csv_row *row)
 {
 	size_t same = 0, known = 0, other = 0;
 
@@ -243,20 +242,19 @@ bool csv_header_repeats(struct source *s, const struct csv_header *h,
 		same++;
 	if (same != 0 && same == h->cells.n) {
 		source_warn(s, WARN_HEADER, "skipping a repeated header");
-		return true;
+		return 1;
 	}
-	if (source_has_warned(s, WARN_COLUMNS))
-		return false;
 	/* One of its columns may be new, or unnamed. */
 	for (size_t i = 0; i < row->n && other <= 1; i++)
 		*(has_name(h, slice_trim(csv_cell(row, i))) ? &known
 							    : &other) += 1;
-	if (known >= 2 && known + 1 >= h->columns)
-		source_warn(s, WARN_COLUMNS,
-			    "this looks like a header with other columns or "
-			    "another order, but the first header still "
-			    "applies; import each sheet by itself");
-	return false;
+	if (known < 2 || known + 1 < h->columns || s->options->force)
+		return 0;
+	return source_fail(
+		s, KV_EDATA,
+		"this looks like a header with other columns or "
+		"another order: import each sheet by itself, or store "
+		"it as a record with --force");
 }
 
 struct slice csv_header_key(const struct csv_header *h,

@@ -17,6 +17,8 @@ struct csv_header {
 	struct csv_row cells;	 /* as written; none if there is no header */
 	struct csv_row names;	 /* with suffixes where they repeat */
 	struct hash_index index; /* of `cells`, ignoring case */
+	const char
+		*key_names; /* as for --key; NULL: rows are keys and values */
 	size_t columns, value;
 	size_t key;	  /* the first of its parts */
 	struct buf parts; /* a size_t each, unless the key is one column */
@@ -35,13 +37,13 @@ void csv_header_release(struct csv_header *h);
 int csv_header_find(struct source *s, const struct csv_header *h,
 		    struct slice name, size_t *column);
 
-/* Warns if a header that was only guessed `has_data`, or has numbers. */
-void csv_header_doubt(struct source *s, const struct csv_header *h,
-		      bool has_data);
-/* Files that were concatenated repeat it. Warns of that, and of a different
- * header. True: the row is to be skipped. */
-bool csv_header_repeats(struct source *s, const struct csv_header *h,
-			const struct csv_row *row);
+/* KV_EDATA if a header that was only guessed `has_data`, or has numbers. */
+int csv_header_doubt(struct source *s, const struct csv_header *h,
+		     bool has_data);
+/* Files that were concatenated repeat it. 1: the row is to be skipped. 0, or
+ * KV_EDATA for a different header. */
+int csv_header_repeats(struct source *s, const struct csv_header *h,
+		       const struct csv_row *row);
 
 /* The key of the row with that number. It may be in `room`. */
 struct slice csv_header_key(const struct csv_header *h,

@@ -5,6 +5,7 @@
 #include "cli/load/csv_layout.h"
 #include "cli/load/csv_header.h"
 #include "cli/sheet/cell.h"
+#include "cli/sheet/date.h"
 #include "cli/sheet/row_key.h"
 
 #include <ctype.h>
@@ -347,10 +348,11 @@ static enum csv_padding find_padding(struct source *s,
 		}
 	if (t->delimiter == '\t')
 		return 2 * padded > split ? PAD_QUOTES : PAD_NONE;
-	if (2 * padded > split || (padded && is_padded(sample, t, t->header)))
-		source_warn(s, WARN_SPACES, "spaces after the delimiter are %s",
-			    2 * padded > split ? "dropped" : "stored");
-	return 2 * padded > split ? PAD_CELLS : PAD_NONE;
+	if (padded == 0 ||
+	    (2 * padded <= split && !is_padded(sample, t, t->shapes[0].at)))
+		return PAD_NONE;
+	source_warn(s, WARN_SPACES, "spaces after the delimiter are dropped");
+	return PAD_CELLS;
 }
 
 enum { KIND_TEXT = 1, KIND_NUMBER = 2, KIND_DATE = 4 };
@@ -358,7 +360,8 @@ enum { KIND_TEXT = 1, KIND_NUMBER = 2, KIND_DATE = 4 };
 /* 0 for a missing value. */
 static unsigned char kind_of(struct slice cell)
 {
-	char iso[CELL_DATE_MAX];
+	struct date_reader dates = {0};
+	char iso[DATE_TEXT_MAX];
 	struct cell_number n;
 
 	cell = cell_trim(cell);
@@ -367,73 +370,155 @@ static unsigned char kind_of(struct slice cell)
 	if (cell_number_parse(cell, '.', &n) ||
 	    cell_number_parse(cell, ',', &n))
 		return KIND_NUMBER;
-	if (cell_is_iso_date(cell) || cell_date_parse(cell, true, iso) ||
-	    cell_date_parse(cell, false, iso))
+	if (date_parse(&dates, cell, true, iso) != DATE_NONE ||
+	    date_parse(&dates, cell, false, iso) != DATE_NONE)
 		return KIND_DATE;
 	return KIND_TEXT;
 }
 
-/* Each cell of the first row votes: for a header if it is a name, or text above
- * numbers or dates, which counts double; for a record if it is a number or date
- * like those below. */
-static int classify_first_row(const struct source *s,
-			      const struct sample *sample,
-			      const struct trial *t,
-			      const struct csv_row *names,
-			      struct csv_layout *out)
-{
-	unsigned char below[CSV_COLUMNS_MAX] = {0};
-	struct csv_rows rows;
-	size_t at = 0;
-	int votes = 0;
-	int r = csv_rows_open(&rows,
-			      (struct csv_dialect){t->delimiter, PAD_CELLS,
-						   sample->unquoted});
+/* What the row at trial.header is, to judge by the rows below it. */
+struct first_row {
+	size_t end;
+	int votes;
+	bool has_data;
+	bool heads_pairs; /* it is a header, although it has only two cells */
+	bool has_names;	  /* those of --header */
+};
 
-	/* Backwards, so that it ends with the first row parsed. */
-	for (unsigned n = t->nshapes; r == 0 && n-- > 0;) {
-		at = t->shapes[n].at;
-		if (sample_row(&rows, sample, &at) != 1 ||
-		    t->shapes[n].at == t->header)
-			break;
-		for (size_t i = 0; i < rows.row.n; i++)
-			below[i] |= kind_of(csv_cell(&rows.row, i));
-	}
-	for (size_t i = 0; i < rows.row.n; i++) {
-		struct slice cell = csv_cell(&rows.row, i);
+static bool is_typed(unsigned kinds)
+{
+	return kinds != 0 && (kinds & KIND_TEXT) == 0;
+}
+
+/* Settings like "host,localhost" and "port,80" also have text above a number.
+ */
+static bool heads_pairs(const struct csv_row *row, const unsigned char *below,
+			unsigned rows)
+{
+	struct slice a = csv_cell(row, 0), b = csv_cell(row, 1);
+
+	if (kind_of(a) != KIND_TEXT || kind_of(b) != KIND_TEXT)
+		return false;
+	return (is_column_name(a) && is_column_name(b)) ||
+	       (is_typed(below[0]) && (rows >= 2 || is_column_name(a))) ||
+	       (is_typed(below[1]) && (rows >= 3 || is_column_name(b)));
+}
+
+/* Each cell votes: for a header if it is a name, or text above numbers or
+ * dates, which counts double; for a record if it is a number or date like those
+ * below.
+ */
+static void vote(const struct csv_row *row, const unsigned char *below,
+		 const struct csv_row *names, struct first_row *out)
+{
+	out->has_names = row->n == names->n;
+	for (size_t i = 0; i < row->n; i++) {
+		struct slice cell = csv_cell(row, i);
 		unsigned kind = kind_of(cell);
 
-		out->header_has_data |= (kind & below[i]) == KIND_DATE;
+		out->has_names &= csv_column(names, cell) == i;
+		out->has_data |= (kind & below[i]) == KIND_DATE ||
+				 (memchr(cell.data, '@', cell.len) != NULL &&
+				  memchr(cell.data, '.', cell.len) != NULL);
 		if (kind != KIND_TEXT)
-			votes -= (kind & below[i]) != 0;
-		else if (below[i] != 0 && (below[i] & KIND_TEXT) == 0)
-			votes += 2;
+			out->votes -= (kind & below[i]) != 0;
+		else if (is_typed(below[i]))
+			out->votes += 2;
 		else
-			votes += is_column_name(cell) ||
-				 csv_column(names, cell) != names->n;
+			out->votes += is_column_name(cell) ||
+				      csv_column(names, cell) != names->n;
 	}
-	if (votes >= 2)
-		out->own_header_end = text_offset(&s->in) + at;
+}
+
+static int classify_first_row(const struct sample *sample,
+			      const struct trial *t,
+			      const struct csv_row *names,
+			      struct first_row *out)
+{
+	const struct csv_dialect dialect = {t->delimiter, PAD_CELLS,
+					    sample->unquoted};
+	unsigned char below[CSV_COLUMNS_MAX + 1] = {0};
+	struct csv_rows first = {0}, rows = {0};
+	bool recurs = false;
+	unsigned n = 0;
+	int r = csv_rows_open(&first, dialect);
+
+	*out = (struct first_row){.end = t->header};
+	if (r == 0)
+		r = csv_rows_open(&rows, dialect);
+	if (r == 0 && t->header != NOWHERE &&
+	    sample_row(&first, sample, &out->end) == 1) {
+		for (size_t at = out->end;
+		     sample_row(&rows, sample, &at) == 1;) {
+			size_t same = 0;
+
+			for (size_t i = 0; i < rows.row.n; i++) {
+				struct slice cell = csv_cell(&rows.row, i);
+
+				below[i] |= kind_of(cell);
+				same += cell.len != 0 &&
+					slice_eq(cell, csv_cell(&first.row, i));
+			}
+			recurs |= same != 0 && same != count_filled(&first.row);
+			n += count_filled(&rows.row) != 0;
+		}
+		vote(&first.row, below, names, out);
+		out->has_data |= recurs && out->votes < 2;
+		out->heads_pairs = heads_pairs(&first.row, below, n);
+	}
+	csv_rows_close(&first);
 	csv_rows_close(&rows);
 	return r;
 }
 
 /* No column name has confirmed the delimiter. */
-static int check_delimiter(struct source *s, const struct sample *sample,
-			   const struct trial *best)
+static int guess_layout(struct source *s, struct sample *sample,
+			const char *delimiters, size_t cells,
+			struct trial *best)
 {
 	struct trial pipes = {.delimiter = '|'};
-	int r = try_delimiter(&pipes, sample, "");
+	int r = choose_by_shape(s, sample, delimiters, cells, best);
 
+	if (r != 0 || delimiters[1] == '\0' || cells == 1)
+		return r;
+	r = try_delimiter(&pipes, sample, "");
 	if (r == 0 && pipes.split == pipes.rows && pipes.split > best->split)
-		source_warn(s, WARN_DELIMITER,
-			    "every row contains '|'; if it separates the "
-			    "columns, add --delimiter '|'");
-	else if (s->options->ragged && best->columns > 1 && best->split == 0)
-		source_warn(s, WARN_DELIMITER,
-			    "the first rows have only one column; set the "
-			    "delimiter with --delimiter");
+		return choose_by_shape(s, sample, "|", cells, best);
+	if (r == 0 && s->options->ragged && best->columns > 1 &&
+	    best->split == 0)
+		return source_fail(s, KV_EDATA,
+				   "the first rows have only one column: set "
+				   "the delimiter with --delimiter");
 	return r;
+}
+
+/* Whether the header that was guessed makes it more than keys and values. */
+static bool is_sheet(const struct source *s, const struct trial *t,
+		     const struct first_row *first)
+{
+	size_t width = 0;
+
+	for (unsigned i = 0; i < t->nshapes; i++)
+		if (t->shapes[i].at == t->header)
+			width = t->shapes[i].width;
+	if (width == 1)
+		return s->options->named == NAMED_FORMAT && t->split == 0;
+	return width > 2 || first->heads_pairs || s->options->types.n != 0;
+}
+
+int csv_layout_is_sheet(struct source *s)
+{
+	struct sample sample = {0};
+	struct first_row first;
+	struct trial t;
+	int r = take_sample(s, &sample);
+
+	if (r == 0)
+		r = choose_by_shape(s, &sample, "\t", 0, &t);
+	if (r == 0)
+		r = classify_first_row(&sample, &t, &(struct csv_row){0},
+				       &first);
+	return r != 0 ? r : is_sheet(s, &t, &first);
 }
 
 /* Excel's first line "sep=;". */
@@ -454,12 +539,12 @@ static int refuse_record(struct source *s, const struct trial *t)
 	source_skip(s, t->record);
 	s->line = s->lines + 1;
 	source_skip(s, t->header - t->record);
-	return source_fail(
-		s, KV_EDATA,
-		"this row may be a record, but line %" PRIu64 " looks "
-		"like the header: to skip all above it, use --key key "
-		"--value value",
-		s->lines + 1);
+	return source_fail(s, KV_EDATA,
+			   "this row may be a record, but line %" PRIu64
+			   " looks "
+			   "like the header: to skip all above it, use "
+			   "--skip-lines %" PRIu64,
+			   s->lines + 1, s->lines);
 }
 
 static int refuse_key(struct source *s, const struct sample *sample,
@@ -483,7 +568,7 @@ static int refuse_key(struct source *s, const struct sample *sample,
 			: ", or reach a later header with --skip-lines");
 }
 
-static void warn_of_title(struct source *s, struct slice text, bool is_guess)
+static void warn_of_title(struct source *s, struct slice text)
 {
 	char shown[EXCERPT_MAX];
 
@@ -494,78 +579,113 @@ static void warn_of_title(struct source *s, struct slice text, bool is_guess)
 	text.len = next_line(text, 0) - 1;
 	source_warn(s, WARN_DROPPED,
 		    "skipping the title '%s' above the header on line %" PRIu64
-		    "; confirm with --skip-lines %" PRIu64 "%s",
-		    excerpt(text, shown), s->lines + 1, s->lines,
-		    is_guess ? ", and add --header if that line is a record"
-			     : "");
+		    "; confirm with --skip-lines %" PRIu64,
+		    excerpt(text, shown), s->lines + 1, s->lines);
+}
+
+/* With --header, the input should have no header or title of its own. */
+static int follow_names(struct source *s, struct sample *sample,
+			const char *delimiters, const struct csv_row *names,
+			struct csv_layout *out)
+{
+	struct first_row first = {0};
+	struct trial best;
+	int r = guess_layout(s, sample, delimiters, names->n, &best);
+
+	if (r != 0)
+		return r;
+	out->dialect.delimiter = best.delimiter;
+	out->dialect.padding = find_padding(s, sample, &best);
+	out->width = best.width;
+	if (s->options->has_skip_lines || s->options->skip_rows.n != 0)
+		return 0;
+	r = classify_first_row(sample, &best, names, &first);
+	if (r == 0 && first.votes < 2 && best.header != best.shapes[0].at) {
+		best.header = best.shapes[0].at;
+		r = classify_first_row(sample, &best, names, &first);
+	}
+	if (r != 0 || first.votes < 2 ||
+	    (first.has_names && best.header == best.shapes[0].at))
+		return r;
+	source_skip(s, best.header);
+	s->line = s->lines + 1;
+	return source_fail(
+		s, KV_EDATA,
+		"this looks like a header or title: leave it out with "
+		"--skip-lines %" PRIu64 ", or keep it with --skip-lines 0",
+		s->line);
+}
+
+/* No name identifies a header, so its shape has to. */
+static int guess_sheet(struct source *s, struct sample *sample,
+		       const char *delimiters, struct trial *best,
+		       struct csv_layout *out)
+{
+	const char pairs[] = {best->delimiter, '\0'};
+	bool has_key = s->options->key_column != NULL;
+	struct first_row first;
+	struct trial t;
+	int r = guess_layout(
+		s, sample,
+		!has_key && has_only_pairs(best) ? pairs : delimiters, 0, &t);
+
+	if (r == 0)
+		r = classify_first_row(sample, &t, &(struct csv_row){0},
+				       &first);
+	if (r != 0 || (!has_key && !is_sheet(s, &t, &first)))
+		return r;
+	*best = t;
+	out->is_guess = true;
+	out->header_has_data = first.has_data;
+	return 0;
 }
 
 int csv_layout_find(struct source *s, const struct csv_row *names,
 		    struct csv_layout *out)
 {
-	size_t named = names->n;
-	const char *key_column = s->options->key_column;
+	const char *key = s->options->key_column, *delimiters;
 	struct trial best = {.header = NOWHERE};
 	struct sample sample = {0};
 	char given[2] = "";
-	const char *delimiters;
-	bool guesses;
 	int r = take_sample(s, &sample);
 
 	s->line = s->lines + 1;
 	if (r != 0)
 		return r;
+	*out = (struct csv_layout){.dialect.unquoted = sample.unquoted};
 	given[0] = take_declaration(s, &sample);
+	if (s->options->named == NAMED_TSV)
+		given[0] = '\t';
 	if (s->options->delimiter != '\0')
 		given[0] = s->options->delimiter;
 	delimiters = given[0] != '\0' ? given : DELIMITERS;
-	if (named == 0)
-		r = choose_by_names(s, &sample, delimiters, &best);
-	guesses = best.header == NOWHERE && key_column != NULL &&
-		  (named != 0 || strcmp(key_column, ROW_KEY_NUMBER) == 0);
-	if (r == 0 && guesses)
-		r = choose_by_shape(s, &sample, delimiters, named, &best);
-	if (r == 0 && guesses && given[0] == '\0' && named != 1)
-		r = check_delimiter(s, &sample, &best);
+	if (names->n != 0)
+		return follow_names(s, &sample, delimiters, names, out);
+	r = choose_by_names(s, &sample, delimiters, &best);
+	if (r == 0 && best.header == NOWHERE &&
+	    (key == NULL || strcmp(key, ROW_KEY_NUMBER) == 0))
+		r = guess_sheet(s, &sample, delimiters, &best, out);
 	if (r != 0)
 		return r;
-	*out = (struct csv_layout){.dialect.delimiter = best.delimiter,
-				   .dialect.unquoted = sample.unquoted,
-				   .has_header =
-					   named == 0 && best.header != NOWHERE,
-				   .is_guess = guesses,
-				   .width = best.width};
-	if (guesses)
-		r = classify_first_row(s, &sample, &best, names, out);
-	if (named != 0)
-		out->dialect.padding = find_padding(s, &sample, &best);
-	/* Titles are not skipped under --header. */
-	if (r == 0 && named != 0 && out->own_header_end == 0 &&
-	    best.header != best.shapes[0].at) {
-		best.header = best.shapes[0].at;
-		r = classify_first_row(s, &sample, &best, names, out);
-	}
-	if (r != 0 || named != 0)
-		return r;
-	if (!out->has_header && key_column != NULL && best.rows != 0)
+	out->dialect.delimiter = best.delimiter;
+	out->width = best.width;
+	out->has_header = best.header != NOWHERE;
+	out->numbers_rows = key == NULL && (out->is_guess || best.columns > 2);
+	if (!out->has_header && key != NULL && best.rows != 0)
 		return refuse_key(s, &sample, &best);
-	if (!out->has_header)
+	if (!out->has_header) {
+		best.columns = 2;
+		out->dialect.padding = find_padding(s, &sample, &best);
 		return 0;
-	if (key_column == NULL && best.record != NOWHERE)
+	}
+	if (!out->is_guess && best.record != NOWHERE &&
+	    best.widest >= best.columns)
 		return refuse_record(s, &best);
 	if (is_padded(&sample, &best, best.header))
 		out->dialect.padding = PAD_CELLS;
 	source_skip(s, best.header);
-	if (guesses || (s->options->numbers && best.rows != 0 &&
-			best.widest < best.columns))
-		warn_of_title(s, slice_of(sample.text.data, best.header),
-			      guesses);
+	if (out->is_guess)
+		warn_of_title(s, slice_of(sample.text.data, best.header));
 	s->line = s->lines + 1;
-	if (best.widest >= best.columns)
-		source_warn(s, WARN_DROPPED,
-			    "taking this row as the header, and skipping rows "
-			    "above it that may be records; confirm with "
-			    "--skip-lines %" PRIu64,
-			    s->lines);
 	return 0;
 }

@@ -12,9 +12,8 @@ struct csv_layout {
 	size_t width; /* of the last rows of the sample; a title is narrower */
 	bool has_header;
 	bool is_guess;	      /* no name has identified that */
-	bool header_has_data; /* a date above a column of dates */
-	/* With --header: the offset after a row that looks like one; or 0. */
-	uint64_t own_header_end;
+	bool header_has_data; /* a cell is like those below it */
+	bool numbers_rows;    /* it is a sheet, and no --key was given */
 };
 
 /* Consumes what stands above the header. There is none if --header has given
@@ -22,5 +21,9 @@ struct csv_layout {
  * column; or another KV_E... */
 int csv_layout_find(struct source *s, const struct csv_row *names,
 		    struct csv_layout *out);
+
+/* Whether tab-separated input has a header or more than two columns: 1, 0 or
+ * KV_E... It consumes nothing. */
+int csv_layout_is_sheet(struct source *s);
 
 #endif

@@ -186,7 +186,7 @@ static int has_backticks(struct source *s, struct slice rest)
 }
 
 /* Two stray backticks would hide the assignments between them. */
-static void warn_if_swallowed(struct source *s, struct slice value)
+static int check_swallowed(struct source *s, struct slice value)
 {
 	/* Its base64 padding looks like an assignment. */
 	bool is_pem = memmem(value.data, value.len, "-----BEGIN ", 11) != NULL;
@@ -200,14 +200,14 @@ static void warn_if_swallowed(struct source *s, struct slice value)
 		    (is_pem && rest.len != 0 &&
 		     strchr("=\n", *rest.data) != NULL))
 			continue;
-		source_warn(
-			s, WARN_DROPPED,
+		return source_fail(
+			s, KV_EDATA,
 			"the value in backticks includes the line '%s=...', "
 			"which sets no key; put a literal backtick in single "
-			"quotes",
+			"quotes, or use --force",
 			excerpt(name, text));
-		return;
 	}
+	return 0;
 }
 
 /* Quoted pieces may follow each other, as in the shell's 'it'\''s'. */
@@ -305,8 +305,9 @@ static int next_env(struct source *s, void *state, struct change *out)
 	if (buf_failed(&e->name) || buf_failed(&e->value))
 		return source_no_memory(s);
 	s->line = first;
-	if (in_backticks && e->value.len != 0)
-		warn_if_swallowed(s, buf_slice(&e->value));
+	if (in_backticks && e->value.len != 0 && !s->options->force &&
+	    check_swallowed(s, buf_slice(&e->value)) != 0)
+		return KV_EDATA;
 	*out = (struct change){.kind = CHANGE_SET,
 			       .key = buf_slice(&e->name),
 			       .value = buf_slice(&e->value)};

@@ -25,7 +25,9 @@ static struct slice skip_space(struct slice s)
 static enum input_format guess_json(struct slice s)
 {
 	if (*s.data == '[')
-		return contains(s, "\"flags\"") || contains(s, "\"Flags\"")
+		return (contains(s, "\"flags\"") && contains(s, "\"key\"")) ||
+				       (contains(s, "\"Flags\"") &&
+					contains(s, "\"Key\""))
 			       ? INPUT_CONSUL
 			       : INPUT_JSON;
 	if (contains(s, "\"header\"") && contains(s, "\"revision\""))

@@ -1,6 +1,6 @@
 /*
- * guess.h - which format input looks like. It serves error messages only: a
- * guess never decides how input is read.
+ * guess.h - which format input looks like. It serves error messages, and
+ * chooses among the formats of a file named .json.
  */
 #ifndef LOAD_GUESS_H
 #define LOAD_GUESS_H

@@ -10,7 +10,8 @@
 
 #include <inttypes.h>
 
-/* Expiry times below this, in March 1973, were given in seconds. */
+/* Expiry times in this range, before March 1973, were given in seconds. */
+#define SECONDS_FROM UINT64_C(1000000000)
 #define SECONDS_BELOW UINT64_C(100000000000)
 
 #define NESTING_MAX 64u
@@ -27,6 +28,7 @@ struct document {
 	bool seen;		    /* an outer container */
 	bool has_header, has_value; /* etcd's */
 	struct buf name;     /* of the current member; the key of a row */
+	const char *key;     /* the members that make it; NULL: for records */
 	bool has_key_member; /* the first row has, so all must */
 	bool may_be_wrapper; /* the only row so far has an array of objects */
 	/* With --flatten: the objects that are open within `outer`. */
@@ -209,17 +211,20 @@ static int next_in_documents(struct source *s, struct document *d, char opener,
 
 /* ---- json ---- */
 
-static void check_expiry(struct source *s, uint64_t expires_ms, uint64_t now_ms)
+static int check_expiry(struct source *s, uint64_t expires_ms, uint64_t now_ms)
 {
+	if (expires_ms >= SECONDS_FROM && expires_ms < SECONDS_BELOW)
+		return source_fail(s, KV_EDATA,
+				   "the expiry time %" PRIu64 " is in seconds, "
+				   "but expires_ms is in milliseconds",
+				   expires_ms);
 	if (expires_ms != 0 && expires_ms <= now_ms)
-		source_warn(
-			s, WARN_EXPIRED,
-			"the expiry time %" PRIu64 " is in the past, so the "
-			"key is deleted%s",
-			expires_ms,
-			expires_ms < SECONDS_BELOW
-				? "; expires_ms is in milliseconds, not seconds"
-				: "");
+		source_warn(s, WARN_EXPIRED,
+			    "the expiry time %" PRIu64
+			    " is in the past, so the "
+			    "key is deleted",
+			    expires_ms);
+	return 0;
 }
 
 /* Records stand in arrays, or simply follow each other. */
@@ -242,7 +247,7 @@ static int find_record(struct source *s, struct document *d)
 /* A member that has the whole name goes before a list and before @row. */
 static int make_key(struct source *s, struct document *d, struct slice row)
 {
-	struct slice list = slice_str(s->options->key_column), cell = {0};
+	struct slice list = slice_str(d->key), cell = {0};
 	int r = 0;
 
 	buf_clear(&d->name);
@@ -285,6 +290,17 @@ static int parse_row(struct source *s, struct document *d, struct slice row,
 	return r == KV_ENOTFOUND ? KV_EDATA : r;
 }
 
+/* As opposed to a row with members of its own. */
+static bool is_record(struct source *s, struct slice text)
+{
+	struct slice unused;
+
+	return json_import_key(&s->arena, text, slice_str("key"), &unused) !=
+		       KV_ENOTFOUND ||
+	       json_import_key(&s->arena, text, slice_str("key64"), &unused) !=
+		       KV_ENOTFOUND;
+}
+
 static int next_json(struct source *s, void *state, struct change *out)
 {
 	const struct reader_options *o = s->options;
@@ -293,13 +309,12 @@ static int next_json(struct source *s, void *state, struct change *out)
 	struct document *d = state;
 	int r = find_record(s, d);
 
-	if (r == 0 && d->may_be_wrapper) {
-		s->line = 1;
-		source_warn(
-			s, WARN_WRAPPED,
-			"the whole input is stored as one record; if a member "
-			"holds the records, extract it with 'jq .NAME'");
-	}
+	if (r == 0 && d->may_be_wrapper && !o->force)
+		return source_fail_at(
+			s, 1, KV_EDATA,
+			"the whole input is one record: if a member holds the "
+			"records, extract it with 'jq .NAME'; otherwise use "
+			"--force");
 	if (r != 1)
 		return r;
 	r = take_value(s, &text);
@@ -310,14 +325,18 @@ static int next_json(struct source *s, void *state, struct change *out)
 				   "a record must be an object with \"key\" "
 				   "and \"value\"");
 	now_ms = clock_wall_ms();
-	r = o->key_column != NULL
-		    ? parse_row(s, d, text, out)
-		    : json_import_record(&s->arena, text, now_ms, out);
+	if (s->records == 0)
+		d->key = o->named != NAMED_NOTHING && o->key_column == NULL &&
+					 !is_record(s, text)
+				 ? ROW_KEY_NUMBER
+				 : o->key_column;
+	s->has_rows = d->key != NULL;
+	r = d->key != NULL ? parse_row(s, d, text, out)
+			   : json_import_record(&s->arena, text, now_ms, out);
 	r = blame(s, text, r);
-	if (r != 0)
-		return r;
-	check_expiry(s, out->expires_ms, now_ms);
-	return 1;
+	if (r == 0)
+		r = check_expiry(s, out->expires_ms, now_ms);
+	return r != 0 ? r : 1;
 }
 
 /* ---- object ---- */
@@ -395,12 +414,10 @@ static int next_object(struct source *s, void *state, struct change *out)
 			       .value = slice_str("{}")};
 	if (r == 0)
 		r = take_value(s, &text);
+	s->has_rows = s->options->flattens;
 	if (r == 0 && s->options->flattens && slice_eq(text, slice_str("null")))
-		return source_fail(
-			s, KV_EDATA,
-			"'%s' is null: write \"\" or \"null\", or leave it out",
-			key_text(out->key, (char[KEY_TEXT_MAX]){0}));
-	if (r == 0)
+		out->value = slice_str("");
+	else if (r == 0)
 		r = parse_value(s, text, &out->value);
 	return r != 0 ? r : 1;
 }
@@ -422,10 +439,11 @@ static int take_entry(struct source *s, bool is_etcd, struct change *out)
 		return source_fail(s, KV_EDATA, "'value' is missing");
 	if (entry.has_flags)
 		source_warn(s, WARN_DROPPED, "Consul's flags are not stored");
-	if (entry.has_lease)
-		source_warn(s, WARN_DROPPED,
-			    "keys with an etcd lease do not expire, unless "
-			    "--ttl is given");
+	if (entry.has_lease && !s->options->has_ttl && !s->options->force)
+		return source_fail(
+			s, KV_EDATA,
+			"this key has an etcd lease, and would never "
+			"expire: give --ttl, or --force");
 	*out = (struct change){
 		.kind = CHANGE_SET, .key = entry.key, .value = entry.value};
 	return 1;
@@ -471,21 +489,17 @@ static int take_etcd_member(struct source *s, struct document *d)
 		r = parse_value(s, text, &text);
 	if (r != 0 || !is_member(d, "more") || c != 't')
 		return r;
-	if (s->options->must_be_whole)
-		return source_fail(s, KV_EDATA, ETCD_HAS_MORE);
-	source_warn(s, WARN_PARTIAL, ETCD_HAS_MORE);
-	return 0;
+	return source_fail(s, KV_EDATA, ETCD_HAS_MORE);
 }
 
 static int end_etcd(struct source *s, const struct document *d)
 {
 	if (!d->has_header)
 		return source_fail_at(s, 1, KV_EDATA, "expected " ETCD_OUTPUT);
-	s->line = 1;
-	if (s->records != 0 && !d->has_value)
-		source_warn(
-			s, WARN_EMPTY,
-			"all values are empty, as with etcdctl --keys-only");
+	if (s->records != 0 && !d->has_value && !s->options->force)
+		return source_fail_at(s, 1, KV_EDATA,
+				      "all values are empty, as with etcdctl "
+				      "--keys-only; --force stores them so");
 	return 0;
 }
 

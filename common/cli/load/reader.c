@@ -4,7 +4,7 @@
  */
 #include "cli/load/reader.h"
 
-#include "base/algo/hash_index.h"
+#include "cli/load/csv_layout.h"
 #include "cli/load/dumped.h"
 #include "cli/load/events.h"
 #include "cli/load/guess.h"
@@ -17,10 +17,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
-#include <xxhash.h>
 
-/* Duplicates are looked for among so many keys at a time. */
+/* Among assignments, duplicates are looked for in this many keys at a time. */
 #define SEEN_MAX 500000u
 
 /* A change stream is read through reader_changes(). */
@@ -55,8 +55,7 @@ static const struct {
 struct reader {
 	struct source source;
 	enum input_format format;
-	void *state;		/* of the parser */
-	struct hash_index seen; /* the halves of the hashes of recent keys */
+	void *state; /* of the parser */
 	struct {
 		uint64_t count, line;
 		char key[KEY_TEXT_MAX]; /* the first, on that line */
@@ -78,6 +77,57 @@ int input_format_parse(const char *name, enum input_format *out)
 		name);
 }
 
+void reader_choose_format(struct reader_options *o, const char *file)
+{
+	const char *extension = strrchr(file, '.');
+	bool has_columns = o->key_column != NULL || o->header != NULL ||
+			   o->types.n != 0 || o->has_skip_lines ||
+			   o->skip_rows.n != 0 || o->ragged || o->unquoted;
+
+	if (o->has_format || extension++ == NULL)
+		return;
+	o->named = NAMED_FORMAT;
+	if (strcasecmp(extension, "csv") == 0) {
+		o->format = INPUT_CSV;
+	} else if (strcasecmp(extension, "tsv") == 0) {
+		o->format = has_columns ? INPUT_CSV : INPUT_TSV;
+		o->named = NAMED_TSV;
+	} else if (strcasecmp(extension, "json") == 0) {
+		o->format = INPUT_JSON;
+		o->named = NAMED_JSON;
+	} else if (strcasecmp(extension, "jsonl") == 0 ||
+		   strcasecmp(extension, "ndjson") == 0) {
+		o->format = INPUT_JSON;
+	} else if (strcasecmp(extension, "env") == 0) {
+		o->format = INPUT_ENV;
+	} else {
+		o->named = NAMED_NOTHING;
+	}
+}
+
+/* One extension serves several formats. */
+static int recognise_named(struct reader *r)
+{
+	struct source *s = &r->source;
+	int code = 0;
+
+	if (s->options->named == NAMED_TSV && r->format == INPUT_TSV) {
+		code = csv_layout_is_sheet(s);
+		if (code == 1)
+			r->format = INPUT_CSV;
+	} else if (s->options->named == NAMED_JSON && r->format == INPUT_JSON &&
+		   s->options->key_column == NULL) {
+		enum input_format guess;
+
+		code = text_need(&s->in, TEXT_START_SIZE);
+		guess = guess_format(text_unread(&s->in));
+		if (guess == INPUT_OBJECT || guess == INPUT_CONSUL ||
+		    guess == INPUT_ETCD)
+			r->format = guess;
+	}
+	return code < 0 ? code : 0;
+}
+
 /* No input that these two formats accept looks like a change stream. */
 static int recognise_changes(struct reader *r)
 {
@@ -94,7 +144,7 @@ static int recognise_changes(struct reader *r)
 static int recognise(struct reader *r)
 {
 	struct source *s = &r->source;
-	int is_dump;
+	int is_dump, code;
 
 	s->in.consumer = "kv-set --bulk ...";
 	s->in.declared = s->options->encoding;
@@ -112,7 +162,8 @@ static int recognise(struct reader *r)
 				       ? "it is empty"
 				       : "its first line is not that of kv-get "
 					 "--dump");
-	return recognise_changes(r);
+	code = recognise_changes(r);
+	return code != 0 ? code : recognise_named(r);
 }
 
 static int start(struct reader *r)
@@ -158,13 +209,12 @@ void reader_close(struct reader *r)
 	if (r->state != NULL && formats[r->format].parser->release != NULL)
 		formats[r->format].parser->release(r->state);
 	free(r->state);
-	hash_index_release(&r->seen);
+	hash_index_release(&r->source.seen);
 	if (r->source.is_spooled)
 		close(r->source.in.fd);
 	text_release(&r->source.in);
 	arena_release(&r->source.arena);
 	buf_release(&r->source.key);
-	csv_row_release(&r->source.untyped);
 	free(r);
 }
 
@@ -200,27 +250,19 @@ static int add_hint(const struct reader *r, int code)
 /* A dump has no duplicates, and a scan of Redis may repeat keys. */
 static void check_duplicate(struct reader *r, const struct change *c)
 {
-	uint64_t hash = XXH3_64bits(c->key.data, c->key.len);
-	size_t probe = 0, place, rest = (size_t)(hash >> 33);
+	struct source *s = &r->source;
 
 	if (reader_is_dump(r) || r->format == INPUT_REDIS ||
 	    c->kind != CHANGE_SET || change_is_continued(c))
 		return;
-	while (hash_index_next(&r->seen, (uint32_t)hash, &probe, &place)) {
-		if (place != rest)
-			continue;
-		if (r->duplicates.count++ == 0) {
-			r->duplicates.line = r->source.line;
-			key_text(c->key, r->duplicates.key);
-		}
-		return;
-	}
-	if (r->seen.used == SEEN_MAX) {
-		hash_index_release(&r->seen);
+	if (s->seen.used == SEEN_MAX) {
+		hash_index_release(&s->seen);
 		r->duplicates.may_be_more = true;
 	}
-	if (hash_index_reserve(&r->seen, 1, NULL) == 0)
-		hash_index_add(&r->seen, (uint32_t)hash, rest);
+	if (source_has_seen(s, c->key) == 1 && r->duplicates.count++ == 0) {
+		r->duplicates.line = s->line;
+		key_text(c->key, r->duplicates.key);
+	}
 }
 
 static void warn_of_duplicates(struct reader *r)
@@ -230,14 +272,10 @@ static void warn_of_duplicates(struct reader *r)
 	s->line = r->duplicates.line;
 	source_warn(s, WARN_DUPLICATE,
 		    "duplicate key '%s': the last record of a key wins, which "
-		    "replaces %s%" PRIu64 " of %" PRIu64 " records%s",
+		    "replaces %s%" PRIu64 " of %" PRIu64 " records",
 		    r->duplicates.key,
 		    r->duplicates.may_be_more ? "at least " : "",
-		    r->duplicates.count, s->records,
-		    s->options->key_column != NULL
-			    ? "; keep all with --key @row, or join columns "
-			      "with --key A,B"
-			    : "");
+		    r->duplicates.count, s->records);
 }
 
 int reader_next(struct reader *r, struct change *out)
@@ -260,7 +298,10 @@ int reader_next(struct reader *r, struct change *out)
 		code = client_check_value(out->value);
 	if (code != 0)
 		return source_fail(s, code, "%s", err_text());
-	check_duplicate(r, out);
+	if (!s->has_rows)
+		check_duplicate(r, out);
+	else if ((code = source_check_unique(s, out->key)) != 0)
+		return code;
 	s->records++;
 	return 1;
 }
@@ -278,11 +319,6 @@ struct source *reader_changes(struct reader *r)
 bool reader_numbers_rows(const struct reader *r)
 {
 	return r->source.numbers_rows;
-}
-
-struct slice reader_untyped_row(const struct reader *r, size_t i)
-{
-	return csv_cell(&r->source.untyped, i);
 }
 
 bool reader_is_dump(const struct reader *r)

@@ -36,29 +36,34 @@ struct reader_words {
 
 struct reader_options {
 	enum input_format format;
-	bool has_format;    /* the user has stated it */
+	bool has_format; /* the user has stated it */
+	/* Or the file's name has: see reader_choose_format(). */
+	enum { NAMED_NOTHING, NAMED_FORMAT, NAMED_TSV, NAMED_JSON } named;
+	bool force; /* loads what looks like a mistake */
+	bool has_ttl, has_skip_lines;
 	const char *prefix; /* for each key; or NULL */
 	const char *strip;  /* taken off each key first; or NULL */
 	const char *key_column, *value_column; /* of CSV and JSON; or NULL */
 	const char *header;   /* the names for CSV that has none; or NULL */
 	const char *encoding; /* see text_input.declared */
 	bool ragged;	      /* rows of CSV may be short */
-	bool warns_of_all;    /* columns, instead of a few */
 	char delimiter;	      /* of CSV or `flattens`; or 0 */
 	bool unquoted;	      /* quotes in CSV are ordinary characters */
-	bool numbers;	      /* cells of CSV may become JSON numbers */
 	bool flattens;	      /* members of nested objects become keys */
 	const char *redis;    /* the address for INPUT_REDIS */
 	unsigned timeout_ms;  /* of that server */
 	uint64_t *redis_keys; /* reader_result() stores their number there */
 	bool has_database;    /* keys go to that one instead of their own */
 	unsigned database;
-	struct reader_words types;     /* COLUMN=TYPE, with `numbers` */
+	struct reader_words types;     /* COLUMN=TYPE */
 	struct reader_words skip_rows; /* labels of CSV rows */
 	uint64_t skip_lines;	       /* at the start of CSV */
-	bool must_be_whole; /* refuse an export that says it is partial */
-	void (*warn)(void); /* reports err_text(); or NULL */
+	void (*warn)(void);	       /* reports err_text(); or NULL */
 };
+
+/* Sets the format by the extension of `file`, if it is a known one. For .tsv
+ * and .json, reader_open() then chooses by the contents. */
+void reader_choose_format(struct reader_options *o, const char *file);
 
 struct reader;
 struct source;
@@ -83,10 +88,6 @@ struct source *reader_changes(struct reader *r);
 
 /* Whether keys contain @row, after the first reader_next(). */
 bool reader_numbers_rows(const struct reader *r);
-/* Enough rows to distinguish two files. */
-#define SAMPLED_ROWS 64u
-/* The value that one of these would have had without --type; or empty. */
-struct slice reader_untyped_row(const struct reader *r, size_t i);
 
 bool reader_is_dump(const struct reader *r);
 /* A dump's token floor, after the first reader_next(). */

@@ -163,11 +163,6 @@ static void report_server(struct redis *r)
 			"only the keys of its slots; copy each of its masters");
 		warn(r);
 	}
-	if (r->info.is_stale) {
-		err_set(0, "warning: this replica has lost its master, and may "
-			   "lack the latest writes");
-		warn(r);
-	}
 	if (r->info.beyond != 0) {
 		r->omissions++;
 		err_set(0,
@@ -202,6 +197,10 @@ static int begin(struct redis *r)
 	}
 	if (code == 0)
 		code = redis_info_probe(&r->link, &r->info);
+	if (code == 0 && r->info.is_stale && !o->force)
+		return err_set(KV_EDATA,
+			       "this replica has lost its master, and may lack "
+			       "the latest writes; --force copies it as it is");
 	if (code == 0)
 		report_server(r);
 	return code;

@@ -3,7 +3,6 @@
  */
 #include "cli/load/source.h"
 
-#include "base/algo/byte_scan.h"
 #include "cli/out.h"
 #include "cli/records.h"
 #include "proto/json/json.h"
@@ -15,9 +14,9 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/mman.h>
-#include <sys/param.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 /* ---- messages ---- */
 
@@ -60,7 +59,7 @@ void source_warn(struct source *s, enum warning kind, const char *fmt, ...)
 	char what[ERR_TEXT_MAX];
 	va_list args;
 
-	if (kind != WARN_TYPE && source_has_warned(s, kind))
+	if (source_has_warned(s, kind))
 		return;
 	s->warned |= 1u << kind;
 	if (s->options->warn == NULL)
@@ -181,56 +180,37 @@ int source_rewind(struct source *s)
 	return 0;
 }
 
-/* ---- a wrong --encoding ---- */
+/* ---- keys ---- */
 
-/* Converts a sample back to the bytes of the file. Other encodings rarely form
- * valid UTF-8 by chance. */
-static void detect_utf8(struct source *s, struct slice text)
+int source_has_seen(struct source *s, struct slice key)
 {
-	char bytes[4096], *to = bytes, *from = text_writable(text.data);
-	size_t left = MIN(text.len, sizeof(bytes)), space = sizeof(bytes);
-	iconv_t converter = iconv_open(s->options->encoding, "UTF-8");
-	struct slice raw;
+	uint64_t hash = XXH3_64bits(key.data, key.len);
+	size_t probe = 0, place, rest = (size_t)(hash >> 33);
 
-	s->decoded = DECODED_OTHER;
-	if ((intptr_t)converter == -1)
-		return;
-	/* End the sample between two characters of the file. */
-	while (left != 0 && left < text.len &&
-	       (unsigned char)from[left] >= 0x80)
-		left--;
-	iconv(converter, &from, &left, &to, &space);
-	iconv_close(converter);
-	raw = slice_of(bytes, sizeof(bytes) - space);
-	if (ascii_length(raw) == raw.len || !json_is_text(raw))
-		return;
-	s->decoded = DECODED_UTF8;
-	if (!slice_has_prefix(text, raw))
-		source_warn(s, WARN_ENCODING,
-			    "the text looks like UTF-8, but is read as %s; "
-			    "leave out --encoding",
-			    s->options->encoding);
+	while (hash_index_next(&s->seen, (uint32_t)hash, &probe, &place))
+		if (place == rest)
+			return 1;
+	if (hash_index_reserve(&s->seen, 1, NULL) != 0)
+		return source_no_memory(s);
+	hash_index_add(&s->seen, (uint32_t)hash, rest);
+	return 0;
 }
 
-/* Checks the next n unread bytes. */
-static void check_encoding(struct source *s, size_t n)
+int source_check_unique(struct source *s, struct slice key)
 {
-	struct slice text = text_unread(&s->in);
-	size_t i;
+	int r = s->options->force || s->numbers_rows || s->is_checked
+			? 0
+			: source_has_seen(s, key);
 
-	if (s->options->encoding == NULL)
-		return;
-	i = ascii_length(slice_of(text.data, n));
-	if (i < n && s->decoded == DECODED_ASCII)
-		detect_utf8(s, slice_from(text, i));
-	for (; i + 1 < n && s->decoded == DECODED_OTHER; i++)
-		if (text.data[i] == '\xc2' &&
-		    (unsigned char)text.data[i + 1] < 0xa0)
-			source_warn(s, WARN_ENCODING,
-				    "the text has the control character "
-				    "U+%04X; try a Windows code page, as in "
-				    "--encoding windows-1252",
-				    (unsigned char)text.data[i + 1]);
+	if (r != 1)
+		return r;
+	return source_fail(
+		s, KV_EDATA,
+		"duplicate key '%s': %s, or keep the last with --force",
+		key_text(key, (char[KEY_TEXT_MAX]){0}),
+		s->options->flattens ? "choose another --delimiter"
+				     : "keep all rows with --key @row, join "
+				       "columns with --key A,B");
 }
 
 /* ---- lines ---- */
@@ -246,7 +226,6 @@ int source_line(struct source *s, struct slice *line)
 	if (len > RECORD_MAX)
 		return source_too_long(s);
 	*line = text_without_bom(slice_of(text_unread(&s->in).data, len));
-	check_encoding(s, len);
 	text_skip(&s->in, len + (size_t)found);
 	s->lines += (uint64_t)found;
 	return 1;
@@ -276,7 +255,6 @@ void source_skip(struct source *s, size_t n)
 {
 	const char *at = text_unread(&s->in).data, *end = at + n;
 
-	check_encoding(s, n);
 	for (; (at = memchr(at, '\n', (size_t)(end - at))) != NULL; at++)
 		s->lines++;
 	text_skip(&s->in, n);
@@ -292,9 +270,13 @@ bool slice_is_word(struct slice s, const char *word)
 bool is_column_name(struct slice s)
 {
 	static const char *const names[] = {
-		"key",	   "value",	  "id",	     "uuid", "name",
-		"code",	   "sku",	  "email",   "data", "price",
-		"country", "description", "setting", "text", "title"};
+		"key",	   "value",	  "id",	      "uuid",	  "name",
+		"code",	   "sku",	  "email",    "data",	  "price",
+		"country", "description", "setting",  "text",	  "title",
+		"city",	   "date",	  "day",      "month",	  "year",
+		"item",	   "product",	  "category", "status",	  "amount",
+		"total",   "cost",	  "count",    "quantity", "qty",
+		"score",   "age",	  "phone"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (slice_is_word(s, names[i]))

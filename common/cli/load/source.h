@@ -5,6 +5,7 @@
 #ifndef LOAD_SOURCE_H
 #define LOAD_SOURCE_H
 
+#include "base/algo/hash_index.h"
 #include "base/arena.h"
 #include "base/err.h"
 #include "base/text.h"
@@ -17,24 +18,16 @@
 /* The largest record, if each byte is written as six (\u001f). */
 #define RECORD_MAX (6 * ((size_t)KV_KEY_MAX + KV_VALUE_MAX) + 1024)
 
-/* Each is given at most once, except for WARN_TYPE. */
+/* Each is given at most once. None may stand for a wrong result. */
 enum warning {
 	WARN_NOT_TEXT,
 	WARN_HEADER,
-	WARN_COLUMNS,
 	WARN_SPACES,
 	WARN_EXPIRED,
 	WARN_DROPPED,
-	WARN_PARTIAL,
-	WARN_EMPTY,
 	WARN_DUPLICATE,
 	WARN_TOTALS,
-	WARN_SUBTOTALS,
 	WARN_NAMES,
-	WARN_DELIMITER,
-	WARN_WRAPPED,
-	WARN_ENCODING,
-	WARN_TYPE,
 };
 
 struct source {
@@ -47,13 +40,10 @@ struct source {
 	uint64_t records;   /* returned */
 	unsigned database;  /* of the last one in the input */
 	unsigned warned;
-	enum {
-		DECODED_ASCII,
-		DECODED_OTHER,
-		DECODED_UTF8
-	} decoded;		/* the input so far, under --encoding */
 	bool numbers_rows;	/* keys contain the number of their record */
-	struct csv_row untyped; /* see reader_untyped_row() */
+	bool has_rows;		/* records are rows, so no key may repeat */
+	bool is_checked;	/* a first pass has found that none does */
+	struct hash_index seen; /* the halves of the hashes of keys */
 
 	off_t start;	 /* of the input in its file; negative for a pipe */
 	bool is_spooled; /* `in` reads a copy, which the reader closes */
@@ -97,11 +87,16 @@ int source_filled_line(struct source *s, struct slice *line);
  * next call. */
 int source_place_key(struct source *s, struct slice *key);
 
+/* 1 if the key was passed before, 0, or KV_ENOMEM. */
+int source_has_seen(struct source *s, struct slice key);
+/* KV_EDATA for a row with such a key, unless the options force it. */
+int source_check_unique(struct source *s, struct slice key);
+
 /* Consumes n unread bytes, and counts their lines. */
 void source_skip(struct source *s, size_t n);
 
-/* Prepares for source_rewind(), by copying a pipe to a temporary file. Only
- * empty lines may have been consumed. `what` names the input in errors.
+/* Prepares for source_rewind(), by copying the rest of a pipe to a temporary
+ * file. `what` names the input in errors.
  * `may_use_memory` applies if that file cannot be written. */
 int source_keep(struct source *s, const char *what, bool may_use_memory);
 int source_rewind(struct source *s);

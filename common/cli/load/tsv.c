@@ -129,29 +129,35 @@ static bool is_quoted(struct slice s)
 	return s.len >= 2 && s.data[0] == '"' && s.data[s.len - 1] == '"';
 }
 
-/* Warns about input that is valid, but probably not what was meant. */
-static void inspect(struct source *s, struct tsv *t, struct slice line,
-		    const struct change *c)
+#define OR_AS_IT_IS "; --format tsv stores it as it is"
+
+/* Refuses input that is valid, but was meant as another format. */
+static int check_format(struct source *s, struct tsv *t, const struct change *c)
 {
 	if (s->records == 0)
 		t->may_have_header = looks_like_header(c);
 	else if (t->may_have_header)
-		source_warn(s, WARN_HEADER,
-			    "the first line looks like a header, but is stored "
-			    "as a "
-			    "record; --format csv reads headers");
+		return source_fail_at(s, 1, KV_EDATA,
+				      "this looks like a header, which needs "
+				      "--format csv" OR_AS_IT_IS);
 	if (s->records < 4 && is_change(c))
-		source_warn(s, WARN_COLUMNS,
-			    "this looks like output of kv-get --follow; its "
-			    "positions are stored as keys");
-	else if (s->records == 0 &&
-		 memchr(c->value.data, '\t', c->value.len) != NULL)
-		source_warn(s, WARN_COLUMNS,
-			    "all after the first tab is stored as the value; "
-			    "--format csv reads more columns");
-	else if (s->records == 0 && is_quoted(c->key) && is_quoted(c->value))
-		source_warn(s, WARN_COLUMNS,
-			    "the quotes are stored; --format csv removes them");
+		return source_fail(s, KV_EDATA,
+				   "this looks like output of kv-get --follow, "
+				   "which needs --json there" OR_AS_IT_IS);
+	if (s->records == 0 &&
+	    memchr(c->value.data, '\t', c->value.len) != NULL)
+		return source_fail(s, KV_EDATA,
+				   "more than two columns need --format "
+				   "csv" OR_AS_IT_IS);
+	if (s->records == 0 && is_quoted(c->key) && is_quoted(c->value))
+		return source_fail(
+			s, KV_EDATA,
+			"quoted cells need --format csv" OR_AS_IT_IS);
+	return 0;
+}
+
+static void inspect(struct source *s, struct slice line)
+{
 	if (source_has_warned(s, WARN_NOT_TEXT))
 		return;
 	if (!json_is_text(line))
@@ -182,8 +188,11 @@ static int next_raw(struct source *s, void *state, struct change *out)
 	out->key = slice_of(line.data, (size_t)(tab - line.data));
 	out->value = slice_from(line, out->key.len + 1);
 	if (is_early)
-		inspect(s, state, line, out);
-	return 1;
+		inspect(s, line);
+	r = s->options->has_format || s->records >= 4
+		    ? 0
+		    : check_format(s, state, out);
+	return r != 0 ? r : 1;
 }
 
 static int next_tsv(struct source *s, void *state, struct change *out)

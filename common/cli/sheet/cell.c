@@ -4,9 +4,10 @@
  */
 #include "cli/sheet/cell.h"
 
+#include "search/text/notation.h"
+
 #include <math.h>
 #include <strings.h>
-#include <time.h>
 
 #define SPACES " ", "\u00a0", "\u202f", "\u2009"
 
@@ -83,15 +84,10 @@ static bool is_one_of(struct slice cell, const char *const *words)
 
 bool cell_is_placeholder(struct slice cell)
 {
-	static const char *const words[] = {
-		"-",	"--",	"---", "\u2013", "\u2014", "\u2212", ".",
-		"..",	"...",	"…",   "?",	 "n/a",	   "#n/a",   "na",
-		"n.a.", "(na)", "nan", "null",	 "none",   "\\N",    NULL};
-
 	if (cell.len != 0 && cell_is_digit(cell.data[cell.len - 1]))
-		return false;
+		return notation_is_placeholder(cell);
 	take_word(&cell, units); /* accounting formats write "$ -" */
-	return is_one_of(cell_trim(cell), words);
+	return notation_is_placeholder(cell_trim(cell));
 }
 
 bool cell_is_total(struct slice cell)
@@ -258,122 +254,4 @@ double cell_number_value(const struct cell_number *n)
 	for (size_t i = n->fraction.len; i != 0; i--)
 		fraction = (fraction + (n->fraction.data[i - 1] - '0')) / 10;
 	return is_negative(n) ? -integer - fraction : integer + fraction;
-}
-
-/* ---- dates ---- */
-
-struct date_field {
-	int value;
-	size_t digits; /* 0: the name of a month */
-};
-
-bool cell_is_iso_date(struct slice cell)
-{
-	static const char pattern[] = "0000-00-00";
-
-	for (size_t i = 0; i < cell.len && pattern[i] != '\0'; i++)
-		if (pattern[i] !=
-		    (cell_is_digit(cell.data[i]) ? '0' : cell.data[i]))
-			return false;
-	return cell.len == strlen("0000-00") || cell.len >= strlen(pattern);
-}
-
-/* strptime() takes long to find that out. */
-static bool begins_with_month(const char *text)
-{
-	static const char names[] = "janfebmaraprmayjunjulaugsepoctnovdec";
-
-	for (const char *name = names; *name != '\0'; name += 3)
-		if (*name == (*text | 0x20) && strncasecmp(name, text, 3) == 0)
-			return true;
-	return false;
-}
-
-/* Consumes a field and the punctuation before it. *s ends with a NUL. */
-static bool take_field(struct slice *s, struct date_field *out)
-{
-	struct slice rest =
-		slice_from(*s, *s->data < '0' ? strspn(s->data, "-/., ") : 0);
-	struct slice digits = take_digits(&rest);
-
-	*out = (struct date_field){.digits = digits.len};
-	if (digits.len == 3 || digits.len > 4)
-		return false;
-	for (size_t i = 0; i < digits.len; i++)
-		out->value = 10 * out->value + (digits.data[i] - '0');
-	if (digits.len == 0) {
-		struct tm tm = {0};
-		const char *end = begins_with_month(rest.data)
-					  ? strptime(rest.data, "%b", &tm)
-					  : NULL;
-
-		if (end == NULL)
-			return false;
-		out->value = tm.tm_mon + 1;
-		rest = slice_str(end);
-	}
-	*s = rest;
-	return true;
-}
-
-static bool format_date(struct tm date, const char *time, char *iso)
-{
-	static const char *const formats[] = {"", "%R", "%T", "%I:%M %p", "%r"};
-	struct tm tm = date;
-
-	if (timegm(&tm) == -1 || tm.tm_mon != date.tm_mon ||
-	    tm.tm_mday != date.tm_mday)
-		return false;
-	for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
-		const char *end =
-			strptime(time + strspn(time, ", T"), formats[i], &tm);
-
-		if (end != NULL && *end == '\0')
-			return strftime(iso, CELL_DATE_MAX,
-					i == 0 ? "%F" : "%F %T", &tm) != 0;
-	}
-	return false;
-}
-
-bool cell_date_parse(struct slice cell, bool day_first, char iso[CELL_DATE_MAX])
-{
-	struct date_field f[3], year, month, day = {1, 2};
-	char text[48] = "";
-	size_t n = 0;
-
-	if (cell.len < 6 || cell.len >= sizeof(text))
-		return false;
-	cell.data = memcpy(text, cell.data, cell.len);
-	while (n < 3 && take_field(&cell, &f[n]))
-		n++;
-	if (n < 2)
-		return false;
-	if (f[0].digits == 4) {
-		year = f[0];
-		month = f[1];
-		day = n == 3 ? f[2] : day;
-	} else {
-		day_first = n == 3 && f[0].digits != 0 &&
-			    (day_first || f[1].digits == 0);
-		year = f[n - 1];
-		month = f[day_first];
-		day = n == 3 ? f[!day_first] : day;
-	}
-	if (year.digits == 2 && n == 3) {
-		/* 1.2.10 is a version, and 1,2,10 a list. */
-		if (month.digits != 0 && strpbrk(text, "/-") == NULL &&
-		    (text[2] != '.' || text[5] != '.'))
-			return false;
-		year.value += year.value < 69 ? 2000 : 1900; /* as in POSIX */
-	}
-	if (year.value < 1000 || year.value > 2999 || day.digits == 0 ||
-	    (n == 2 && cell.len != 0) ||
-	    !format_date((struct tm){.tm_year = year.value - 1900,
-				     .tm_mon = month.value - 1,
-				     .tm_mday = day.value},
-			 cell.data, iso))
-		return false;
-	if (n == 2)
-		iso[strlen("2026-12")] = '\0';
-	return true;
 }

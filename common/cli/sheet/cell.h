@@ -1,5 +1,5 @@
 /*
- * cell.h - parses numbers and dates as spreadsheets display them. The locale
+ * cell.h - parses numbers as spreadsheets display them. The locale
  * has no effect. The parsers take cells that were trimmed.
  */
 #ifndef SHEET_CELL_H
@@ -39,14 +39,5 @@ bool cell_number_parse(struct slice cell, char mark, struct cell_number *out);
 void cell_number_write(struct buf *out, const struct cell_number *n);
 /* An approximation, or NaN if it has an exponent. */
 double cell_number_value(const struct cell_number *n);
-
-/* Whether it begins like 2026-12-31, or is like 2026-12. */
-bool cell_is_iso_date(struct slice cell);
-
-/* Converts a date or a month, and an optional time, to ISO 8601. `day_first`
- * matters only if the year is last and the month is a number. */
-#define CELL_DATE_MAX 32u
-bool cell_date_parse(struct slice cell, bool day_first,
-		     char iso[CELL_DATE_MAX]);
 
 #endif

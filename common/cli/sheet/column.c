@@ -7,9 +7,9 @@
 #include "base/err.h"
 #include "cli/sheet/cell.h"
 #include "kv.h"
+#include "search/text/notation.h"
 
 #include <arpa/inet.h>
-#include <math.h>
 #include <sys/param.h>
 
 #define TRAIT_IF(condition, trait) ((condition) ? 1u << (trait) : 0u)
@@ -22,10 +22,9 @@
 #define NUMBER_LETTERS_MAX 4u /* as in 1e3 USD */
 /* A decimal comma may be a typo among more than this many cells like 1.200. */
 #define OUTLIER_RATIO 4u
-/* Among this many times as much text, a number is just a name, like 1984. */
-#define NAMES_RATIO 4u
-/* How far a displayed subtotal may be from the sum of the displayed cells. */
-#define ROUNDING 0.002
+#define DOUBLE_DIGITS 15u
+/* After this many cells of text without a date, none is looked for. */
+#define UNDATED_MAX 256u
 
 _Static_assert(CELL_TRAITS <= 32, "a cell's traits are bits of an unsigned");
 
@@ -52,21 +51,14 @@ int sheet_type_parse(const char *arg, struct slice *column,
 		       "number, decimal-point, decimal-comma, dmy or mdy");
 }
 
-static bool has_dates(const struct sheet_column *c)
+static bool is_declared_date(const struct sheet_column *c)
 {
 	return c->declared == SHEET_DMY || c->declared == SHEET_MDY;
 }
 
 static uint64_t count(const struct sheet_column *c, enum cell_trait trait)
 {
-	return c->seen[trait].count;
-}
-
-/* In a mixed column, spaces around a few numbers may be significant. */
-static bool keeps_spaces(const struct sheet_column *c)
-{
-	return c->declared == SHEET_INFERRED && count(c, TRAIT_TEXT) != 0 &&
-	       2 * count(c, TRAIT_PADDED) < count(c, TRAIT_NUMBER);
+	return c->seen[trait];
 }
 
 /* ---- observing ---- */
@@ -111,20 +103,46 @@ static struct cell_census census_of(struct slice cell)
 	return n;
 }
 
-static unsigned text_traits(struct slice cell, struct cell_census n)
+/* 0 if it is no date. */
+static unsigned date_traits(struct sheet_column *c, struct slice cell)
 {
-	char iso[CELL_DATE_MAX];
-	bool dmy, mdy;
+	char iso[2][DATE_TEXT_MAX];
+	enum date_reading dmy = date_parse(&c->dates, cell, true, iso[0]);
+	enum date_reading mdy = dmy;
+	/* Nobody writes the month first with dots. */
+	bool has_dots = cell.data[1] == '.' || cell.data[2] == '.';
 
+	if (dmy != DATE_CERTAIN && !(has_dots && dmy != DATE_NONE))
+		mdy = date_parse(&c->dates, cell, false, iso[1]);
+	else if (dmy != DATE_CERTAIN)
+		mdy = DATE_NONE;
+	if (dmy == DATE_NONE && mdy == DATE_NONE)
+		return 0;
+	return 1u << TRAIT_TEXT | 1u << TRAIT_DATE |
+	       TRAIT_IF(mdy == DATE_NONE, TRAIT_DAY_FIRST) |
+	       TRAIT_IF(dmy == DATE_NONE, TRAIT_MONTH_FIRST) |
+	       TRAIT_IF(dmy == DATE_ORDERED && mdy == DATE_ORDERED &&
+				strcmp(iso[0], iso[1]) != 0,
+			TRAIT_EITHER_FIRST) |
+	       TRAIT_IF(dmy == DATE_DOUBTFUL || mdy == DATE_DOUBTFUL,
+			TRAIT_DOUBTFUL_DATE);
+}
+
+static unsigned text_traits(struct sheet_column *c, struct slice cell,
+			    struct cell_census n)
+{
+	unsigned date = 0;
+
+	if (cell_is_placeholder(cell))
+		return 1u << TRAIT_PLACEHOLDER;
 	if (n.digits == 0)
-		return 1u << (cell_is_placeholder(cell) ? TRAIT_PLACEHOLDER
-							: TRAIT_TEXT);
-	dmy = cell_date_parse(cell, true, iso);
-	mdy = *cell.data > '9' ? dmy : cell_date_parse(cell, false, iso);
-	if (dmy || mdy)
-		return 1u << TRAIT_TEXT | 1u << TRAIT_DATE |
-		       TRAIT_IF(!mdy, TRAIT_DAY_FIRST) |
-		       TRAIT_IF(!dmy, TRAIT_MONTH_FIRST);
+		return 1u << TRAIT_TEXT;
+	if (n.digits >= 3 && cell.len > n.digits &&
+	    (count(c, TRAIT_DATE) != 0 ||
+	     count(c, TRAIT_TEXT) - count(c, TRAIT_ISO_DATE) < UNDATED_MAX))
+		date = date_traits(c, cell);
+	if (date != 0)
+		return date;
 	return 1u << TRAIT_TEXT |
 	       TRAIT_IF(n.commas > 1 && n.digits + n.commas == cell.len,
 			TRAIT_LIST) |
@@ -178,7 +196,8 @@ static unsigned number_traits(const struct cell_number *n, struct slice cell)
 			  cell_is_digit(n->exponent.data[1]);
 
 	return 1u << TRAIT_NUMBER | TRAIT_IF(!is_plain, TRAIT_AMOUNT) |
-	       TRAIT_IF(n->unit != NULL, TRAIT_UNIT) |
+	       TRAIT_IF(n->unit != NULL && *n->unit == '%', TRAIT_PERCENT) |
+	       TRAIT_IF(is_plain && n->digits > DOUBLE_DIGITS, TRAIT_LONG) |
 	       TRAIT_IF(is_plain && (n->sign == '(' ||
 				     cell.data[cell.len - 1] == '-'),
 			TRAIT_FOOTNOTE) |
@@ -188,10 +207,9 @@ static unsigned number_traits(const struct cell_number *n, struct slice cell)
 	       TRAIT_IF(cell.len > NUMBER_LENGTH_MAX, TRAIT_CODE) |
 	       TRAIT_IF(is_phone || (n->digits > 1 && *n->integer.data == '0'),
 			TRAIT_CODE) |
-	       TRAIT_IF(has_letter && n->digits > 1, TRAIT_ARTICLE) |
 	       TRAIT_IF(has_letter &&
 				(n->digits > 1 || *n->exponent.data == 'E'),
-			TRAIT_EXPONENT) |
+			TRAIT_ARTICLE) |
 	       TRAIT_IF(is_spaced && n->digits >= SERIAL_DIGITS, TRAIT_SERIAL) |
 	       TRAIT_IF(n->separator == '.' && is_address(cell), TRAIT_ADDRESS);
 }
@@ -213,14 +231,13 @@ static unsigned observe_number(struct sheet_column *c, struct slice cell,
 		return 0;
 	n = &as[!fits[0]];
 	is_ambiguous = fits[0] && fits[1] && as[0].digits != as[1].digits;
-	for (size_t i = 0; i < 2; i++) {
-		c->sums[i].last = fits[i] ? cell_number_value(&as[i]) : 0;
-		c->sums[i].all += c->sums[i].last;
-		c->sums[i].group += c->sums[i].last;
-		if (count(c, TRAIT_NUMBER) == 0)
-			c->sums[i].first = c->sums[i].last;
+	for (size_t i = 0; i < 2; i++)
+		c->value[i] = fits[i] ? cell_number_value(&as[i]) : 0;
+	if (is_ambiguous && n->separator == 0 && c->ambiguous.line == 0) {
+		c->ambiguous.line = line;
+		memcpy(c->ambiguous.cell, cell.data,
+		       MIN(cell.len, sizeof(c->ambiguous.cell) - 1));
 	}
-	c->last_line = line;
 	if (c->width == 0)
 		c->width = cell.len;
 	if (c->unit == NULL)
@@ -239,145 +256,52 @@ static unsigned observe_number(struct sheet_column *c, struct slice cell,
 static unsigned observe_cell(struct sheet_column *c, struct slice cell,
 			     uint64_t line)
 {
+	struct time_span unused;
 	struct cell_census n;
 	unsigned traits = 0;
 
-	if (cell_is_iso_date(cell)) /* but 1234-56 is a code */
-		return 1u << TRAIT_TEXT |
-		       TRAIT_IF(*cell.data <= '2' &&
-					memcmp(cell.data + 5, "12", 2) <= 0,
-				TRAIT_ISO_DATE);
+	if (notation_time(cell, &unused))
+		return 1u << TRAIT_TEXT | 1u << TRAIT_ISO_DATE;
 	n = census_of(cell);
 	if (n.digits != 0 && n.upper + n.lower <= NUMBER_LETTERS_MAX)
 		traits = observe_number(c, cell, n.dots + n.commas != 0, line);
-	return traits != 0 ? traits : text_traits(cell, n);
+	return traits != 0 ? traits : text_traits(c, cell, n);
 }
 
 void sheet_column_observe(struct sheet_column *c, struct slice cell,
 			  uint64_t line)
 {
-	char iso[CELL_DATE_MAX];
-	size_t len = cell.len;
-	unsigned traits;
-
+	c->value[0] = c->value[1] = 0;
 	cell = cell_trim(cell);
-	if (cell.len == 0 || c->declared == SHEET_TEXT)
+	if (cell.len == 0 || c->declared == SHEET_TEXT || is_declared_date(c))
 		return;
-	if (has_dates(c))
-		traits = TRAIT_IF(
-			!cell_is_iso_date(cell) && !cell_is_placeholder(cell) &&
-				!cell_date_parse(cell, c->declared == SHEET_DMY,
-						 iso),
-			TRAIT_NOT_DATE);
-	else
-		traits = observe_cell(c, cell, line);
-	if (traits & 1u << TRAIT_NUMBER)
-		traits |= TRAIT_IF(cell.len != len, TRAIT_PADDED);
-	for (; traits != 0; traits &= traits - 1) {
-		struct cell_tally *t = &c->seen[__builtin_ctz(traits)];
-
-		if (t->count++ == 0) {
-			t->line = line;
-			memcpy(t->cell, cell.data,
-			       MIN(cell.len, sizeof(t->cell) - 1));
-		}
-	}
-}
-
-bool sheet_has_subtotals(const struct sheet *s, uint64_t line)
-{
-	for (size_t i = 0; i < 2 * s->n; i++) {
-		const struct column_sum *sum = &s->columns[i / 2].sums[i % 2];
-
-		if (s->columns[i / 2].last_line == line &&
-		    fabs(sum->group - 2 * sum->last) <
-			    ROUNDING * fabs(sum->last))
-			return true;
-	}
-	return false;
-}
-
-void sheet_begin_group(const struct sheet *s)
-{
-	for (size_t i = 0; i < 2 * s->n; i++)
-		s->columns[i / 2].sums[i % 2].group = 0;
+	for (unsigned traits = observe_cell(c, cell, line); traits != 0;
+	     traits &= traits - 1)
+		c->seen[__builtin_ctz(traits)]++;
 }
 
 /* ---- deciding ---- */
 
-/* Reports the first cell with the trait, if there is one. */
-static void doubt(const struct sheet *s, const struct sheet_column *c,
-		  enum cell_trait trait, const char *what)
+/* Whether its cells are numbers, if their decimal mark can be found. */
+static bool has_numbers(const struct sheet_column *c)
 {
-	struct sheet_doubt d = {(size_t)(c - s->columns), &c->seen[trait], what,
-				"number", "text"};
-	bool dmy = count(c, TRAIT_DAY_FIRST) != 0;
-	bool mdy = count(c, TRAIT_MONTH_FIRST) != 0;
+	uint64_t numbers = count(c, TRAIT_NUMBER);
+	uint64_t percents = count(c, TRAIT_PERCENT);
 
-	if (trait == TRAIT_COMMA && c->mark == ',') {
-		d.type = "decimal-comma";
-	} else if (trait == TRAIT_POINT || trait == TRAIT_COMMA ||
-		   trait == TRAIT_AMBIGUOUS) {
-		d.type = "decimal-point";
-		d.other_type = "decimal-comma";
-	} else if (trait == TRAIT_DATE || trait == TRAIT_NOT_DATE) {
-		d.type = mdy && !dmy ? "mdy" : "dmy";
-		d.other_type = mdy == dmy ? "mdy" : "text";
-	}
-	if (count(c, trait) != 0)
-		s->report(s->arg, &d);
-}
-
-#define IS_CODE "looks like a code, so the column is stored as text"
-
-static bool infer_numbers(const struct sheet *s, const struct sheet_column *c)
-{
-	uint64_t numbers = count(c, TRAIT_NUMBER), texts = count(c, TRAIT_TEXT);
-	bool has_one_width = count(c, TRAIT_OTHER_WIDTH) == 0;
-
-	if (numbers <= texts)
-		doubt(s, c, TRAIT_DATE,
-		      "is a date that will not compare or sort unless it is "
-		      "converted to YYYY-MM-DD");
-	if (NAMES_RATIO * numbers < texts)
+	if (numbers == 0 || numbers < count(c, TRAIT_TEXT) ||
+	    count(c, TRAIT_CODE) != 0 || count(c, TRAIT_OTHER_UNIT) != 0 ||
+	    (percents != 0 && percents != numbers))
 		return false;
-	if (numbers == count(c, TRAIT_ADDRESS) &&
-	    (numbers == 0 || count(c, TRAIT_CODE) != 0))
+	/* Among amounts, these are amounts or stray text. */
+	if (count(c, TRAIT_AMOUNT) == 0 &&
+	    (count(c, TRAIT_ARTICLE) != 0 || count(c, TRAIT_FOOTNOTE) != 0 ||
+	     count(c, TRAIT_LONG) != 0))
 		return false;
-	if (count(c, TRAIT_CODE) != 0) {
-		if (!has_one_width || texts != 0 || count(c, TRAIT_AMOUNT) != 0)
-			doubt(s, c, TRAIT_CODE, IS_CODE);
-	} else if (count(c, TRAIT_ARTICLE) != 0 &&
-		   count(c, TRAIT_AMOUNT) == 0) {
-		doubt(s, c, TRAIT_ARTICLE, IS_CODE);
-	} else if (count(c, TRAIT_LIST) != 0 && count(c, TRAIT_QUANTITY) == 0) {
-		doubt(s, c, TRAIT_LIST,
-		      "looks like a list, so the column is stored as text");
-	} else if (numbers == count(c, TRAIT_ADDRESS) ||
-		   numbers == count(c, TRAIT_PLUS) ||
-		   (numbers == count(c, TRAIT_SERIAL) && has_one_width)) {
-		doubt(s, c, TRAIT_NUMBER, IS_CODE);
-	} else if (numbers < texts) {
-		doubt(s, c, TRAIT_NUMBER,
-		      "is stored as text, like most cells of the column");
-	} else if (count(c, TRAIT_OTHER_UNIT) != 0) {
-		doubt(s, c, TRAIT_OTHER_UNIT,
-		      "has a different unit, so the column is stored as text");
-	} else {
-		doubt(s, c, TRAIT_TEXT,
-		      "is text among numbers: it sorts above them, and "
-		      "< and > miss it");
-		if (keeps_spaces(c))
-			doubt(s, c, TRAIT_PADDED,
-			      "has spaces around it, and is stored as text");
-		doubt(s, c, TRAIT_PLACEHOLDER, "is read as no value");
-		doubt(s, c, TRAIT_UNIT, "is stored without its unit");
-		doubt(s, c, TRAIT_EXPONENT,
-		      "is read as a number, but may be a code");
-		doubt(s, c, TRAIT_FOOTNOTE, "is read as a negative number");
-		return true;
-	}
-	return false;
+	return (count(c, TRAIT_LIST) == 0 || count(c, TRAIT_QUANTITY) != 0) &&
+	       numbers != count(c, TRAIT_ADDRESS) &&
+	       numbers != count(c, TRAIT_PLUS) &&
+	       (numbers != count(c, TRAIT_SERIAL) ||
+		count(c, TRAIT_OTHER_WIDTH) != 0);
 }
 
 /* The decimal mark that the column itself shows; or 0. */
@@ -393,10 +317,10 @@ static char own_mark(const struct sheet_column *c)
 /* Sets c->mark, and returns whether it is beyond doubt. `point` and `comma` say
  * which marks the sheet's columns show. On conflicting evidence from other
  * columns, a cell like 1.200 keeps the meaning that it has in JSON. */
-static bool choose_mark(const struct sheet *s, struct sheet_column *c,
-			bool point, bool comma)
+static bool choose_mark(struct sheet_column *c, char delimiter, bool point,
+			bool comma)
 {
-	char usual = s->delimiter == ';' ? ',' : '.';
+	char usual = delimiter == ';' ? ',' : '.';
 	uint64_t dotted = count(c, TRAIT_AMBIGUOUS_POINT);
 	uint64_t others = count(c, TRAIT_AMBIGUOUS) - dotted;
 	uint64_t points = count(c, TRAIT_POINT), commas = count(c, TRAIT_COMMA);
@@ -405,7 +329,7 @@ static bool choose_mark(const struct sheet *s, struct sheet_column *c,
 	 * figures alone are more likely thousands. */
 	bool is_fixed =
 		dotted == count(c, TRAIT_NUMBER) &&
-		(s->delimiter == ',' ||
+		(delimiter == ',' ||
 		 (!comma && !point && count(c, TRAIT_THOUSANDTHS) != 0));
 
 	c->mark = own_mark(c);
@@ -425,127 +349,99 @@ static bool choose_mark(const struct sheet *s, struct sheet_column *c,
 	else
 		c->mark = usual;
 	if (point == comma || is_fixed)
-		return is_fixed && !comma && s->delimiter == ',' && s->n > 1;
+		return is_fixed && !comma && delimiter == ',';
 	if (is_ungrouped && (c->mark == ',' ? dotted : others) != 0)
 		return false;
-	return c->mark == usual || s->delimiter == '\t';
+	return c->mark == usual || delimiter == '\t';
 }
 
-static void report_numbers(const struct sheet *s, const struct sheet_column *c,
-			   bool is_sure)
+/* Whether it may have lists, like 101,102 or 1,2, or versions, like 1.10. */
+static bool is_doubtful(const struct sheet_column *c, char delimiter)
 {
-	if (!is_sure)
-		doubt(s, c, TRAIT_AMBIGUOUS,
-		      c->mark == '.' ? "is ambiguous: taking '.' for decimals "
-				       "and ',' for thousands"
-				     : "is ambiguous: taking ',' for decimals "
-				       "and '.' for thousands");
-	doubt(s, c, c->mark == '.' ? TRAIT_COMMA : TRAIT_POINT,
-	      "does not fit the column's decimal mark, and is stored as text");
-	/* Only SHEET_NUMBER asks for stray text to be dropped. */
-	if (c->declared != SHEET_INFERRED &&
-	    (c->declared != SHEET_NUMBER ||
-	     count(c, TRAIT_NUMBER) < count(c, TRAIT_TEXT)))
-		doubt(s, c, TRAIT_TEXT,
-		      "is not a number, and is left out (remove any unit "
-		      "first)");
-	if (c->declared == SHEET_INFERRED && c->mark == '.' &&
-	    (is_sure || count(c, TRAIT_AMBIGUOUS) == 0) &&
+	if (c->mark == '.' && count(c, TRAIT_AMOUNT) != 0 &&
 	    (count(c, TRAIT_SERIES) == count(c, TRAIT_AMOUNT) ||
 	     (count(c, TRAIT_TRIPLES) == count(c, TRAIT_NUMBER) &&
 	      count(c, TRAIT_OTHER_WIDTH) != 0)))
-		doubt(s, c, TRAIT_AMOUNT,
-		      "is read as one number, but may be a list");
-	if (c->declared != SHEET_INFERRED || count(c, TRAIT_QUANTITY) != 0)
-		return;
-	if (c->mark == '.' && count(c, TRAIT_TENTHS) != 0)
-		doubt(s, c, TRAIT_VERSION,
-		      "is read as a number, but may be a version");
-	if (c->mark == ',' && s->delimiter == ',')
-		doubt(s, c, TRAIT_COMMA,
-		      "is read as a number, but may be a list");
+		return true;
+	if (count(c, TRAIT_QUANTITY) != 0)
+		return false;
+	return c->mark == '.' ? count(c, TRAIT_TENTHS) != 0 &&
+					count(c, TRAIT_VERSION) != 0
+			      : delimiter == ',' && count(c, TRAIT_COMMA) != 0;
 }
 
-void sheet_decide(const struct sheet *s)
+static void decide_dates(struct sheet_column *c)
+{
+	bool dmy = count(c, TRAIT_DAY_FIRST) != 0;
+	bool mdy = count(c, TRAIT_MONTH_FIRST) != 0;
+
+	c->has_dates = is_declared_date(c) ||
+		       2 * (count(c, TRAIT_ISO_DATE) + count(c, TRAIT_DATE)) >
+			       count(c, TRAIT_TEXT) + count(c, TRAIT_NUMBER);
+	c->day_first = c->declared == SHEET_DMY || dmy;
+	c->converts_dates =
+		is_declared_date(c) ||
+		(c->has_dates && count(c, TRAIT_DATE) != 0 &&
+		 count(c, TRAIT_DOUBTFUL_DATE) == 0 &&
+		 (dmy != mdy || (!dmy && count(c, TRAIT_EITHER_FIRST) == 0)));
+}
+
+const struct sheet_column *sheet_decide(struct sheet_column *columns, size_t n,
+					char delimiter)
 {
 	bool point = false, comma = false, point_in_text = false;
 
-	for (struct sheet_column *c = s->columns; c < s->columns + s->n; c++) {
-		doubt(s, c, TRAIT_NOT_DATE,
-		      "is not a date in that order, and is stored unchanged");
+	for (struct sheet_column *c = columns; c < columns + n; c++) {
 		point_in_text |=
 			own_mark(c) == '.' && count(c, TRAIT_CODE) == 0;
-		if (c->declared == SHEET_TEXT || has_dates(c) ||
-		    (c->declared == SHEET_INFERRED && !infer_numbers(s, c)))
+		if (c->declared == SHEET_TEXT || is_declared_date(c) ||
+		    (c->declared == SHEET_INFERRED && !has_numbers(c))) {
+			decide_dates(c);
 			continue;
+		}
 		c->mark = '.';
 		point |= own_mark(c) == '.';
 		comma |= own_mark(c) == ',';
 	}
-	point |= point_in_text && !comma && s->delimiter == ';';
-	for (struct sheet_column *c = s->columns; c < s->columns + s->n; c++)
-		if (c->mark != 0)
-			report_numbers(s, c, choose_mark(s, c, point, comma));
-}
+	point |= point_in_text && !comma && delimiter == ';';
+	for (struct sheet_column *c = columns; c < columns + n; c++) {
+		uint64_t dotted = count(c, TRAIT_AMBIGUOUS_POINT);
+		bool is_sure = c->mark == 0 ||
+			       choose_mark(c, delimiter, point, comma) ||
+			       count(c, TRAIT_AMBIGUOUS) == 0;
 
-/* Columns of years or averages have no sums, so a third of all suffices. Few
- * or small numbers add up by chance. */
-bool sheet_has_sums(const struct sheet *s, uint64_t line)
-{
-	size_t numbers = 0, sums = 0;
-
-	for (const struct sheet_column *c = s->columns; c < s->columns + s->n;
-	     c++) {
-		const struct column_sum *sum = &c->sums[c->mark == ','];
-		double value = line == c->last_line ? sum->last : sum->first;
-
-		if (c->mark == 0 || (line != c->last_line &&
-				     line != c->seen[TRAIT_NUMBER].line))
-			continue;
-		numbers++;
-		sums += count(c, TRAIT_NUMBER) > 3 && fabs(value) > 20 &&
-			fabs(sum->all - 2 * value) < 1e-9 * fabs(value);
+		/* As text, 1.200 would still be read as 1.2. */
+		if (!is_sure && dotted != 0 && c->mark == ',')
+			return c;
+		if (c->declared == SHEET_INFERRED && c->mark != 0 &&
+		    ((!is_sure && count(c, TRAIT_AMBIGUOUS) != dotted) ||
+		     is_doubtful(c, delimiter)))
+			c->mark = 0;
 	}
-	return sums != 0 && 3 * sums >= numbers;
+	return NULL;
 }
 
 /* ---- converting ---- */
 
-static bool has_mostly_dates(const struct sheet_column *c)
+enum cell_result sheet_column_convert(struct sheet_column *c, struct slice cell,
+				      struct buf *json)
 {
-	return 2 * (count(c, TRAIT_ISO_DATE) + count(c, TRAIT_DATE)) >
-	       count(c, TRAIT_TEXT) + count(c, TRAIT_NUMBER);
-}
-
-enum cell_result sheet_column_convert(const struct sheet_column *c,
-				      struct slice cell, struct buf *json)
-{
-	char iso[CELL_DATE_MAX];
+	char iso[DATE_TEXT_MAX];
+	struct time_span unused;
 	struct cell_number n;
-	struct slice text;
 
-	if (c->mark == 0 && !has_dates(c) && !has_mostly_dates(c))
+	if (c->mark == 0 && !c->has_dates)
 		return CELL_IS_TEXT;
-	text = cell_trim(cell);
-	if (text.len == 0 || cell_is_placeholder(text))
+	cell = cell_trim(cell);
+	if (cell.len == 0 || cell_is_placeholder(cell))
 		return CELL_IS_MISSING;
-	if (has_dates(c)) {
-		if (!cell_date_parse(text, c->declared == SHEET_DMY, iso))
-			return CELL_IS_TEXT;
-		buf_printf(json, "\"%s\"", iso);
+	if (c->mark != 0 && cell_number_parse(cell, c->mark, &n)) {
+		cell_number_write(json, &n);
 		return CELL_CONVERTED;
 	}
-	if (c->mark == 0)
+	if (!c->converts_dates || notation_time(cell, &unused) ||
+	    date_parse(&c->dates, cell, c->day_first, iso) == DATE_NONE)
 		return CELL_IS_TEXT;
-	if (!cell_number_parse(text, c->mark, &n))
-		return c->declared == SHEET_INFERRED ||
-				       cell_number_parse(
-					       text, c->mark == '.' ? ',' : '.',
-					       &n)
-			       ? CELL_IS_TEXT
-			       : CELL_IS_MISSING;
-	if (text.len != cell.len && keeps_spaces(c))
-		return CELL_IS_TEXT;
-	cell_number_write(json, &n);
+	buf_printf(json, "\"%s\"", iso);
 	return CELL_CONVERTED;
 }

@@ -9,6 +9,7 @@
 #define SHEET_COLUMN_H
 
 #include "base/buf.h"
+#include "cli/sheet/date.h"
 
 enum sheet_type {
 	SHEET_INFERRED,
@@ -41,12 +42,11 @@ enum cell_trait {
 	TRAIT_SERIES,	/* 203,204,205 */
 	TRAIT_PLUS,	/* +44 */
 	TRAIT_AMOUNT,	/* has a fraction, digit groups or a unit */
-	TRAIT_EXPONENT, /* 1E3 or 12e3 */
 	TRAIT_SERIAL,	/* 123 456 789 */
 	TRAIT_ADDRESS,	/* 192.168.100.200 */
 	TRAIT_FOOTNOTE, /* (1) or 2- */
-	TRAIT_PADDED,
-	TRAIT_UNIT,
+	TRAIT_LONG,	/* more digits than a double holds */
+	TRAIT_PERCENT,
 	TRAIT_OTHER_UNIT,  /* than the column's first */
 	TRAIT_OTHER_WIDTH, /* than its first number */
 	TRAIT_PLACEHOLDER,
@@ -54,64 +54,46 @@ enum cell_trait {
 	TRAIT_CODE,    /* 007, +4930123456 or 1.2.3 */
 	TRAIT_ARTICLE, /* B200 or 12E3: a code, except among amounts */
 	TRAIT_ISO_DATE,
-	TRAIT_DATE,	   /* other than ISO 8601 */
-	TRAIT_MONTH_FIRST, /* 12/31/2026 */
+	TRAIT_DATE,	    /* in another notation */
+	TRAIT_EITHER_FIRST, /* 1/2/2026 */
+	TRAIT_MONTH_FIRST,  /* 12/31/2026 */
 	TRAIT_DAY_FIRST,
-	TRAIT_NOT_DATE, /* in a column that was declared as dates */
+	TRAIT_DOUBTFUL_DATE,
 	CELL_TRAITS,
-};
-
-/* The cells with a trait, and the start of the first. */
-struct cell_tally {
-	uint64_t count, line;
-	char cell[48];
 };
 
 /* Starts as zeros, except for `declared`. */
 struct sheet_column {
 	enum sheet_type declared;
-	struct cell_tally seen[CELL_TRAITS];
+	uint64_t seen[CELL_TRAITS];
 	const char *unit;
 	size_t width;
-	struct column_sum {
-		double first, last, all, group;
-	} sums[2];	    /* with a decimal point, and with a comma */
-	uint64_t last_line; /* with a number */
-	char mark; /* the decision: the decimal mark, or 0 for no numbers */
-};
+	struct date_reader dates;
+	struct {
+		uint64_t line;
+		char cell[48];
+	} ambiguous; /* the first with TRAIT_AMBIGUOUS_POINT */
 
-/* Something to warn of. */
-struct sheet_doubt {
-	size_t column;
-	const struct cell_tally *cells;
-	const char *what; /* continues a sentence that begins with the cell */
-	const char *type, *other_type; /* that decide */
-};
+	/* The last cell, with a decimal point and with a comma; or zeros. */
+	double value[2];
 
-struct sheet {
-	struct sheet_column *columns; /* the caller's */
-	size_t n;
-	char delimiter;
-	void (*report)(void *arg, const struct sheet_doubt *doubt);
-	void *arg;
+	/* The decision. */
+	char mark; /* the decimal mark, or 0 for no numbers */
+	bool has_dates, converts_dates, day_first;
 };
 
 void sheet_column_observe(struct sheet_column *c, struct slice cell,
 			  uint64_t line);
-void sheet_decide(const struct sheet *s);
 
-/* Whether the first or last row, on `line`, has the sums of the others. */
-bool sheet_has_sums(const struct sheet *s, uint64_t line);
-
-/* While observing: whether the row on `line` has a sum of the rows before it in
- * its group. The caller says where groups begin. */
-bool sheet_has_subtotals(const struct sheet *s, uint64_t line);
-void sheet_begin_group(const struct sheet *s);
+/* Returns a column whose `ambiguous` cell may be a thousand times what it is in
+ * JSON, and that needs a declared type; or NULL. */
+const struct sheet_column *sheet_decide(struct sheet_column *columns, size_t n,
+					char delimiter);
 
 enum cell_result { CELL_IS_TEXT, CELL_IS_MISSING, CELL_CONVERTED };
 
 /* Appends a JSON value only with CELL_CONVERTED. */
-enum cell_result sheet_column_convert(const struct sheet_column *c,
-				      struct slice cell, struct buf *json);
+enum cell_result sheet_column_convert(struct sheet_column *c, struct slice cell,
+				      struct buf *json);
 
 #endif

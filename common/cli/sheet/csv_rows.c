@@ -2,7 +2,8 @@
  * csv_rows.c - see csv_rows.h. libcsv's lenient mode lets a misplaced quote
  * swallow the following rows, so it runs in strict mode. The exceptions are a
  * quote inside an unquoted cell, as in 5" nail, which can only be literal, and
- * spaces and tabs after a closing quote, which are dropped.
+ * spaces and tabs after a closing quote, which are dropped. From the first \"
+ * that has no other reading on, that stands for a quote.
  */
 #include "cli/sheet/csv_rows.h"
 
@@ -135,7 +136,7 @@ static void begin_row(struct csv_rows *r)
 	buf_clear(&r->row.ends);
 	r->row.n = r->fed = r->flaws = 0;
 	r->last = r->delimiter;
-	r->complete = r->is_plain = false;
+	r->complete = r->is_plain = r->has_quotes = false;
 }
 
 static int row_result(const struct csv_rows *r)
@@ -163,6 +164,32 @@ static size_t parse(struct csv_rows *r, const char *text, size_t len)
 		r->last = text[last - 1];
 	r->fed += done;
 	return done;
+}
+
+/* Values of csv_parser.pstate, which csv.h declares but does not name. */
+enum { LIBCSV_IN_CELL = 2, LIBCSV_AFTER_QUOTE = 3 };
+
+/* If a backslash precedes the quote that seems to have closed the cell, drops
+ * that backslash and continues the cell. */
+static bool unescape_quote(struct csv_rows *r)
+{
+	struct csv_parser *p = &r->parser;
+	size_t quote, backslashes = 0;
+
+	if (p->pstate != LIBCSV_AFTER_QUOTE)
+		return false;
+	quote = p->entry_pos - p->spaces - 1;
+	while (backslashes < quote &&
+	       p->entry_buf[quote - backslashes - 1] == '\\')
+		backslashes++;
+	if (backslashes % 2 == 0)
+		return false;
+	memmove(p->entry_buf + quote - 1, p->entry_buf + quote, p->spaces + 1);
+	p->entry_pos--;
+	p->spaces = 0;
+	p->pstate = LIBCSV_IN_CELL;
+	r->has_escapes = true;
+	return true;
 }
 
 /* Strict mode has stopped at `p`. */
@@ -235,13 +262,25 @@ int csv_rows_feed(struct csv_rows *r, struct slice text, size_t *used)
 	       text.data[len] != '\r')
 		len++;
 	len += len < text.len;
-	for (*used = 0;
-	     (*used += parse(r, text.data + *used, len - *used)) < len;
-	     ++*used) {
-		int code = pass_quote(r, text.data + *used);
+	r->has_quotes |= memchr(text.data, '"', len) != NULL;
+	for (*used = 0; *used < len;) {
+		const char *at = text.data + *used;
+		const char *quote =
+			r->has_escapes ? memchr(at, '"', len - *used) : NULL;
+		size_t n =
+			quote != NULL ? (size_t)(quote + 1 - at) : len - *used;
+		size_t done = parse(r, at, n);
 
-		if (code != 0)
-			return code;
+		*used += done;
+		if ((done < n || quote != NULL) && unescape_quote(r))
+			continue;
+		if (done < n) {
+			int code = pass_quote(r, at + done);
+
+			if (code != 0)
+				return code;
+			++*used;
+		}
 	}
 	return row_result(r);
 }

@@ -37,9 +37,11 @@ struct csv_rows {
 	bool is_open, complete;
 	struct csv_row row;
 	enum csv_padding padding;
-	bool is_plain;	/* the row is known to be ASCII, without NUL */
-	unsigned flaws; /* of the quoting in the row */
-	size_t fed;	/* bytes of the row */
+	bool has_escapes; /* the input writes a quote as \" */
+	bool has_quotes;  /* the row has */
+	bool is_plain;	  /* the row is known to be ASCII, without NUL */
+	unsigned flaws;	  /* of the quoting in the row */
+	size_t fed;	  /* bytes of the row */
 	/* The last byte of it that is no space; at first the delimiter. */
 	char last, delimiter;
 };

@@ -9,7 +9,7 @@
 #include "search/filter/group.h"
 
 #include "base/algo/hash_index.h"
-#include "search/filter/member.h"
+#include "search/filter/names.h"
 #include "search/filter/select.h"
 #include "search/filter/total.h"
 #include "search/text/scalar.h"
@@ -36,19 +36,35 @@ struct grouping {
 	struct totalling total;
 	bool sums;	/* in this pass */
 	bool is_closed; /* it adds no tally */
+	bool joins;	/* 5.00 counts as 5 */
 
 	/* The current part, and the current term or document. */
 	unsigned part;
 	struct doc_set *set;
 	struct tally tally;
 	struct slice term_key;
-	uint64_t last, grouped; /* documents in a scan, and the last of them */
 };
+
+/* A spelling has a group of its own, because 1.10 may be a version. This is the
+ * key without one that has only zeros after the point. */
+static struct slice whole_number(struct slice key)
+{
+	struct slice text = scalar_spelling(key);
+
+	while (text.len != 0 && text.data[text.len - 1] == '0')
+		text.len--;
+	return text.len != 0 && text.data[text.len - 1] == '.' &&
+			       scalar_is_number(key)
+		       ? scalar_value(key)
+		       : key;
+}
 
 static int add_tally(void *arg, struct slice key)
 {
 	struct grouping *g = arg;
 
+	if (g->joins)
+		key = whole_number(key);
 	if (scope_reserve(g->scope, &g->tallies, sizeof(g->tally)) == NULL ||
 	    scope_reserve(g->scope, &g->keys, key.len) == NULL)
 		return KV_ENOMEM;
@@ -64,11 +80,12 @@ static int raise_tally(void *arg, struct slice key)
 {
 	struct grouping *g = arg;
 	struct tally *list = (void *)g->tallies.data;
-	uint32_t hash = hash_index_hash(&g->index, key);
+	uint32_t hash;
 	int r;
 
-	g->grouped += g->last != g->tally.hit;
-	g->last = g->tally.hit;
+	if (g->joins)
+		key = whole_number(key);
+	hash = hash_index_hash(&g->index, key);
 	for (size_t probe = 0, i; hash_index_next(&g->index, hash, &probe, &i);)
 		if (slice_eq(key, slice_of(g->keys.data + list[i].at,
 					   list[i].len))) {
@@ -99,10 +116,11 @@ static int add_doc(void *arg, uint32_t doc)
 	r = member_json(s, g->tally.hit, &v);
 	if (r == KV_EDAMAGED && g->sums)
 		return scope_cannot_read(s, hit_key(s, g->tally.hit));
-	if (r == 0 && g->sums &&
-	    (r = total_read(&g->total, g->tally.hit, v)) == KV_ETOOBIG &&
-	    !g->is_closed) {
-		g->sums = false; /* a second pass fails, if there is a group */
+	if (r == 0 && g->sums)
+		r = total_read(&g->total, g->tally.hit, v);
+	/* A second pass fails, if that document is in a group. */
+	if ((r == KV_ETOOBIG || r == KV_EDATA) && !g->is_closed) {
+		g->sums = false;
 		r = 0;
 	}
 	if (r != 0 || s->query->count_by.data == NULL)
@@ -223,6 +241,9 @@ static size_t sum_up(struct grouping *g, struct tally *list, size_t n)
 			list[kept].hit = list[i].hit;
 		}
 	}
+	for (size_t i = 1; i <= kept; i++)
+		g->joins |= slice_eq(whole_number(key_of(g, &list[i - 1])),
+				     whole_number(key_of(g, &list[i])));
 	qsort_r(list, kept + 1, sizeof(*list), by_count, g);
 	return kept + 1;
 }
@@ -249,7 +270,9 @@ static int write_groups(const struct grouping *g, const struct tally *list,
 		hits[i] = (struct search_hit){
 			.key.len = a->keys.len - before,
 			.score = (double)list[i].count,
-			.text = *key.data == SCALAR_STRING ? &string : &literal,
+			.text = key.len != 0 && scalar_is_string(key)
+					? &string
+					: &literal,
 		};
 	}
 	for (size_t i = 0; i < a->result.nhits; at += hits[i++].key.len)
@@ -291,11 +314,10 @@ static int write_sums(struct grouping *g, const struct tally *list, size_t n,
 	return r;
 }
 
-static int answer_groups(struct grouping *g, struct answer *a)
+static int answer_groups(struct grouping *g, size_t n, struct answer *a)
 {
 	const struct search_query *q = g->scope->query;
 	struct tally *list = (void *)g->tallies.data;
-	size_t n = sum_up(g, list, g->tallies.len / sizeof(*list));
 	size_t skipped = MIN(q->offset, n);
 	int r = answer_reserve(a, g->scope, MIN(n - skipped, q->limit));
 
@@ -323,25 +345,45 @@ static int answer_one_group(struct grouping *g, struct answer *a)
 	return r != 0 ? r : write_sums(g, &(struct tally){0}, 1, a);
 }
 
-static int count_groups(struct grouping *g, struct answer *a)
+/* Leaves *n tallies. */
+static int tally_all(struct grouping *g, size_t *n)
 {
 	const struct scope *s = g->scope;
 	const struct search_query *q = s->query;
 	int r = 0;
 
+	g->tallies.len = g->keys.len = g->total.sums.len = 0;
 	g->sums = s->scan != NULL && q->sum.data != NULL &&
 		  q->limit > UINT32_MAX && q->offset == 0;
 	if (s->scan != NULL)
 		r = select_scan(s, &g->part, add_doc, g);
-	if (r == 0 && s->scan != NULL && q->nwhere == 0 && !q->skip_damaged &&
-	    g->grouped == s->scan->count) {
-		s->scan->common_path = g->path;
-		s->scan->documents = g->grouped;
-	}
 	hash_index_release(&g->index);
-	for (; g->part < s->nparts && r == 0; g->part++)
+	for (g->part = 0; g->part < s->nparts && r == 0; g->part++)
 		r = add_part(g);
-	return r != 0 ? r : answer_groups(g, a);
+	*n = r == 0 ? sum_up(g, (void *)g->tallies.data,
+			     g->tallies.len / sizeof(struct tally))
+		    : 0;
+	return r;
+}
+
+static int count_groups(struct grouping *g, struct answer *a)
+{
+	size_t n;
+	int r = tally_all(g, &n);
+
+	if (r == 0 && g->joins)
+		r = tally_all(g, &n);
+	return r != 0 ? r : answer_groups(g, n, a);
+}
+
+/* For a member that no match has. */
+static int require(const struct scope *s, struct slice text, uint64_t hash)
+{
+	struct where_word path;
+	int r = where_parse_path(text, &path);
+
+	return r != 0 || select_count(s) == 0 ? r
+					      : names_require(s, path, hash);
 }
 
 static int resolve(const struct scope *s, struct slice text, uint64_t *hash)
@@ -354,7 +396,7 @@ static int resolve(const struct scope *s, struct slice text, uint64_t *hash)
 
 int group_selected(const struct scope *s, struct answer *a)
 {
-	struct grouping g = {.scope = s, .total.scope = s, .last = HIT_NONE};
+	struct grouping g = {.scope = s, .total.scope = s};
 	int r;
 
 	if (s->query->limit == 0)
@@ -365,6 +407,10 @@ int group_selected(const struct scope *s, struct answer *a)
 	if (r == 0)
 		r = s->query->count_by.data != NULL ? count_groups(&g, a)
 						    : answer_one_group(&g, a);
+	if (r == 0 && s->query->count_by.data != NULL && g.tallies.len == 0)
+		r = require(s, s->query->count_by, g.path);
+	if (r == 0 && s->query->sum.data != NULL && !g.total.has_member)
+		r = require(s, s->query->sum, g.total.path);
 	total_release(&g.total);
 	hash_index_release(&g.index);
 	buf_release(&g.tallies);

@@ -7,7 +7,7 @@
 #include "search/query/answer.h"
 
 /* Answers search_query.count_by and sum. The selection must hold only results.
- * KV_ETOOBIG, or the errors of select_documents(). */
+ * KV_ETOOBIG, KV_EDATA, or the errors of select_documents(). */
 MUST_CHECK int group_selected(const struct scope *s, struct answer *a);
 
 #endif

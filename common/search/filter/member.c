@@ -32,22 +32,77 @@ static int is_visible(void *arg, uint32_t doc)
 	       filter_has(&f, doc & 0xffff);
 }
 
+static struct visibility visibility_of(const struct scope *s)
+{
+	return (struct visibility){.scope = {.query = s->query,
+					     .view = s->view,
+					     .parts = s->parts,
+					     .alive = s->alive}};
+}
+
 /* 1 if a value that the query may see has the term; else 0 or KV_ENOMEM. */
+static int part_shows(struct visibility *v, struct term term)
+{
+	struct doc_set set = {.part = v->scope.parts[v->part]};
+	int r;
+
+	doc_set_add_term(&set, term);
+	r = set.failed ? no_memory() : doc_set_visit(&set, is_visible, v);
+	doc_set_release(&set);
+	return r;
+}
+
 static int sees_term(const struct scope *s, struct slice term)
 {
-	struct visibility v = {.scope = {.query = s->query,
-					 .view = s->view,
-					 .parts = s->parts,
-					 .alive = s->alive}};
+	struct visibility v = visibility_of(s);
+	int r = 0;
+
+	for (; v.part < s->nparts && r == 0; v.part++)
+		r = part_shows(&v, terms_find(s->parts[v.part], term));
+	return r;
+}
+
+int member_sees_field(const struct scope *s, struct slice field)
+{
+	char term[MEMBER_TERM_MAX];
+
+	return sees_term(s, member_term(field, term));
+}
+
+int member_sees_span(const struct scope *s, uint64_t path, struct key_span span)
+{
+	struct visibility v = visibility_of(s);
+	struct value_range range;
+	int r = 0;
+
+	for (; v.part < s->nparts && r == 0; v.part++)
+		for (values_open(&range, s->parts[v.part], path, span.from,
+				 span.to);
+		     r == 0 && values_remain(&range); terms_next(&range.cursor))
+			r = part_shows(&v, range.cursor.term);
+	return r;
+}
+
+int member_visit_all(const struct scope *s, int (*fn)(void *arg, uint64_t hit),
+		     void *arg)
+{
+	struct visibility v = visibility_of(s);
 	int r = 0;
 
 	for (; v.part < s->nparts && r == 0; v.part++) {
-		struct doc_set set = {.part = s->parts[v.part]};
+		const struct part *p = s->parts[v.part];
 
-		doc_set_add_term(&set, terms_find(set.part, term));
-		r = set.failed ? no_memory()
-			       : doc_set_visit(&set, is_visible, &v);
-		doc_set_release(&set);
+		for (uint32_t chunk = 0; chunk < p->nchunks && r == 0;
+		     chunk++) {
+			struct filter f;
+
+			if (!filter_open(&f, &v.scope, v.part, chunk))
+				continue;
+			for (uint32_t doc = 0;
+			     doc < p->chunks[chunk].docs && r == 0; doc++)
+				if (filter_has(&f, doc))
+					r = fn(arg, hit_of(v.part, chunk, doc));
+		}
 	}
 	return r;
 }
@@ -55,31 +110,57 @@ static int sees_term(const struct scope *s, struct slice term)
 struct sought_member {
 	struct json_values *json;
 	uint64_t path;
+	bool is_scalar;
 };
 
 static int has_member(void *arg)
 {
 	const struct sought_member *m = arg;
 
-	while (json_values_next(m->json))
-		if (m->json->path == m->path)
+	while (json_values_find(m->json, m->path))
+		if (!m->is_scalar || !json_is_container(m->json->text))
 			return 1;
 	return 0;
+}
+
+static int scan_for(const struct scope *s, uint64_t path, bool is_scalar)
+{
+	struct sought_member m = {&s->scan->json, path, is_scalar};
+
+	return scan_documents(s, NULL, has_member, &m);
+}
+
+int member_is_seen(const struct scope *s, uint64_t path)
+{
+	static const char empty = SCALAR_BLANK;
+	char room[WORD_MAX];
+	int r;
+
+	if (s->scan != NULL)
+		return scan_for(s, path, false);
+	r = sees_term(s, value_term(path, slice_str(""), room));
+	return r != 0 ? r
+		      : sees_term(s,
+				  value_term(path, slice_of(&empty, 1), room));
+}
+
+int member_has_scalar(const struct scope *s, uint64_t path)
+{
+	static const char first = SCALAR_NULL, end = SCALAR_END;
+
+	if (s->scan != NULL)
+		return scan_for(s, path, true);
+	return member_sees_span(
+		s, path,
+		(struct key_span){slice_of(&first, 1), slice_of(&end, 1)});
 }
 
 int member_resolve(const struct scope *s, struct where_word path,
 		   uint64_t *hash)
 {
 	uint64_t literal = path_extend(PATH_ROOT, path.text, false);
-	char room[WORD_MAX];
-	int r = 0;
+	int r = path.has_quoted_names ? member_is_seen(s, literal) : 0;
 
-	if (path.has_quoted_names && s->scan != NULL)
-		r = scan_documents(
-			s, NULL, has_member,
-			&(struct sought_member){&s->scan->json, literal});
-	else if (path.has_quoted_names)
-		r = sees_term(s, value_term(literal, slice_str(""), room));
 	*hash = r > 0 ? literal : member_path(path);
 	return MIN(r, 0);
 }
@@ -87,19 +168,18 @@ int member_resolve(const struct scope *s, struct where_word path,
 int member_resolve_field(const struct scope *s, struct slice *field,
 			 struct buf *room)
 {
-	char term[MEMBER_TERM_MAX];
 	int r;
 
 	if (!where_quotes_a_name(*field))
 		return 0;
-	r = sees_term(s, member_term(*field, term));
+	r = member_sees_field(s, *field);
 	if (r != 0)
 		return MIN(r, 0);
 	for (struct slice rest = *field; rest.data != NULL;) {
 		struct where_word name = where_take_name(&rest);
 		size_t at = room->len;
 
-		scalar_of_string(room, name.text, name.quote == '"');
+		scalar_of_text(room, name.text, name.quote == '"');
 		if (buf_failed(room))
 			return no_memory();
 		room->data[at] = '.'; /* in place of the key's type */
@@ -126,7 +206,7 @@ int member_json(const struct scope *s, uint64_t hit, struct json_values **json)
 		return err_set(KV_EDAMAGED, "the value of '%s' is damaged",
 			       key_text(hit_key(s, hit), shown));
 	if (r == 0)
-		(void)json_values_open(*json, text_is_utf8(item.value)
+		(void)json_values_open(*json, text_is_searchable(item.value)
 						      ? item.value
 						      : slice_str(""));
 	return r;
@@ -137,8 +217,8 @@ int member_visit(struct json_values *v, uint64_t path, struct buf *room,
 {
 	int r = 0;
 
-	for (json_values_rewind(v); r == 0 && json_values_next(v);) {
-		if (v->path != path || json_is_container(v->text))
+	for (json_values_rewind(v); r == 0 && json_values_find(v, path);) {
+		if (json_is_container(v->text))
 			continue;
 		room->len = 0;
 		scalar_of_json(room, v->text);

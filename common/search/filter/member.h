@@ -34,6 +34,37 @@ MUST_CHECK int member_resolve(const struct scope *s, struct where_word path,
 MUST_CHECK int member_resolve_field(const struct scope *s, struct slice *field,
 				    struct buf *room);
 
+/* How to get rid of a value that cannot be compared or added. */
+#define MEMBER_REMEDY                                                       \
+	"import the column with --type, leave that value out with != or a " \
+	"prefix"
+
+/* The keys from one up to, and without, another. */
+struct key_span {
+	struct slice from, to;
+};
+
+/* Whether it is a single key: the next is that key and a NUL. */
+static inline bool key_span_is_point(struct key_span span)
+{
+	return span.to.len == span.from.len + 1 &&
+	       span.to.data[span.from.len] == '\0' &&
+	       slice_has_prefix(span.to, span.from);
+}
+
+/* These return 1 if a value that the query may see has that, 0 or an error. */
+MUST_CHECK int member_is_seen(const struct scope *s, uint64_t path);
+MUST_CHECK int member_has_scalar(const struct scope *s, uint64_t path);
+/* These two need an index. */
+MUST_CHECK int member_sees_span(const struct scope *s, uint64_t path,
+				struct key_span span);
+MUST_CHECK int member_sees_field(const struct scope *s, struct slice field);
+
+/* Visits the documents of an index that the query may see, selected or not,
+ * until a result is not 0. */
+MUST_CHECK int member_visit_all(const struct scope *s,
+				int (*fn)(void *arg, uint64_t hit), void *arg);
+
 /* What reading so many documents of a part costs, in the terms of
  * value_range.bytes. */
 uint64_t member_read_cost(const struct part *p, uint64_t docs);

@@ -8,13 +8,15 @@
  * Further sort keys are read from the documents that the first does not rule
  * out. They are joined into a tiebreak: bytes that sort as those keys do.
  *
- * Without an index, a sort reads the whole log. It remembers the hits at both
- * ends of the order, which kv-search samples next for its warnings.
+ * The order of a member depends on all its values (mixture.h). A scan counts
+ * their types as it goes, and starts again in the rare case that its guess was
+ * wrong.
  */
 #include "search/filter/order.h"
 
 #include "base/algo/radix_sort.h"
-#include "search/filter/member.h"
+#include "search/filter/mixture.h"
+#include "search/filter/names.h"
 #include "search/filter/select.h"
 
 #include <stdlib.h>
@@ -26,7 +28,6 @@
 #define INSERTED_MAX 48u /* more offers get a radix sort */
 #define DIGITS_DEPTH 70u /* bytes; offers that share more are compared */
 #define AHEAD 16u
-#define END_HITS 16u
 
 /* Ends a walk. */
 #define ENOUGH 1
@@ -48,6 +49,9 @@ struct ordering {
 	const struct scope *scope;
 	struct where_order by;
 	uint64_t paths[WHERE_ORDER_MAX];
+	bool has_scalar[WHERE_ORDER_MAX]; /* in a match that was read */
+	struct value_mixture *mixtures;	  /* for each key */
+	bool counts_types;
 	size_t wanted;
 	struct buf offers, values, ranks;
 	struct offer worst; /* at the last cut; its hit is HIT_NONE before */
@@ -70,6 +74,7 @@ static struct offer *offers_of(const struct ordering *o, size_t *n)
 
 static void ordering_release(struct ordering *o)
 {
+	free(o->mixtures);
 	buf_release(&o->offers);
 	buf_release(&o->values);
 	buf_release(&o->ranks);
@@ -235,14 +240,38 @@ static int cut(struct ordering *o)
 	return scope_check(o->scope);
 }
 
-static int keep_best(void *arg, struct slice key)
+/* Sets best->key to the value that sorts first at sort key k. */
+static int read_best(struct ordering *o, struct json_values *v, uint64_t hit,
+		     size_t k, struct best_value *best)
 {
-	struct best_value *best = arg;
+	const struct where_order_key *by = &o->by.keys[k];
 
-	if (compare_values(best->descending, key, buf_slice(&best->key)) >= 0)
-		return 0;
 	best->key.len = 0;
-	buf_append_slice(&best->key, key);
+	for (json_values_rewind(v); json_values_find(v, o->paths[k]);) {
+		struct slice json = v->text, key;
+
+		if (json_is_container(json))
+			continue;
+		o->has_scalar[k] = true;
+		o->room.len = 0;
+		if (by->as_text && *json.data == '"' && json.len > 2)
+			scalar_of_text(&o->room,
+				       slice_of(json.data + 1, json.len - 2),
+				       true);
+		else
+			scalar_of_json(&o->room, json);
+		if (buf_failed(&o->room))
+			return no_memory();
+		key = scalar_value(buf_slice(&o->room));
+		if (o->counts_types)
+			mixture_add(&o->mixtures[k], key, json, hit);
+		if (*key.data == SCALAR_BLANK ||
+		    compare_values(by->descending, key,
+				   buf_slice(&best->key)) >= 0)
+			continue;
+		best->key.len = 0;
+		buf_append_slice(&best->key, key);
+	}
 	return buf_failed(&best->key) ? no_memory() : 0;
 }
 
@@ -258,10 +287,7 @@ static int read_tiebreak(struct ordering *o, uint64_t hit)
 	for (size_t k = 1; k < o->by.n && r == 0; k++) {
 		char flip = o->by.keys[k].descending ? '\377' : '\0';
 
-		key->len = 0;
-		o->further.descending = o->by.keys[k].descending;
-		r = member_visit(json, o->paths[k], &o->room, keep_best,
-				 &o->further);
+		r = read_best(o, json, hit, k, &o->further);
 		if (scope_reserve(o->scope, out, 2 * key->len + 3) == NULL)
 			return KV_ENOMEM;
 		if (key->len == 0)
@@ -286,7 +312,9 @@ static int offer(struct ordering *o, uint32_t doc, struct slice value)
 			    ? -1
 			    : compare_values(o->first.descending, value,
 					     value_of(o, &o->worst));
-	int r = order <= 0 && o->by.n > 1 ? read_tiebreak(o, x.hit) : 0;
+	int r = (order <= 0 || o->counts_types) && o->by.n > 1
+			? read_tiebreak(o, x.hit)
+			: 0;
 
 	if (r != 0 && (r != KV_EDAMAGED || !o->scope->query->skip_damaged))
 		return r;
@@ -320,11 +348,12 @@ static int offer(struct ordering *o, uint32_t doc, struct slice value)
 static int offer_read(void *arg, uint32_t doc)
 {
 	struct ordering *o = arg;
-	int r;
+	uint64_t hit = hit_of(o->part, 0, doc);
+	struct json_values own, *json = &own;
+	int r = member_json(o->scope, hit, &json);
 
-	o->first.key.len = 0;
-	r = member_read(o->scope, hit_of(o->part, 0, doc), o->paths[0],
-			&o->room, keep_best, &o->first);
+	if (r == 0)
+		r = read_best(o, json, hit, 0, &o->first);
 	return r != 0 ? r : offer(o, doc, buf_slice(&o->first.key));
 }
 
@@ -338,6 +367,10 @@ static int offer_term(void *arg, struct slice key, struct term term)
 {
 	struct ordering *o = arg;
 
+	if (*key.data == SCALAR_BLANK)
+		return 0;
+	if (!value_is_long(key))
+		key = scalar_value(key);
 	if (o->left == 0 || (o->offered >= o->wanted &&
 			     !slice_eq(value_head(key), value_head(o->key))))
 		return ENOUGH;
@@ -354,6 +387,8 @@ static int offer_by_value(struct ordering *o)
 	struct value_range all;
 	int r = 0;
 
+	if (o->by.keys[0].as_text) /* the terms are in another order */
+		return doc_set_visit(o->set, offer_read, o);
 	values_open_all(&all, o->set->part, o->paths[0]);
 	if (member_read_cost(o->set->part, o->left) <
 	    all.bytes * MIN(o->wanted, o->left) / o->left)
@@ -380,103 +415,74 @@ static int offer_part(struct ordering *o)
 	return r != ENOUGH ? r : 0;
 }
 
-/* ---- without an index ---- */
+/* ---- the order that is meant ---- */
 
-struct scanned_sort {
-	struct ordering *asked, ends[2];
-};
-
-static int keep_ends(void *arg, struct slice key)
+/* MIXTURE_AS_TEXT if a key has become one to sort as text, 0, or KV_EDATA. */
+static int judge(struct ordering *o)
 {
-	struct ordering *ends = arg;
-	int r = keep_best(&ends[0].first, key);
+	int result = 0;
 
-	return r != 0 ? r : keep_best(&ends[1].first, key);
-}
+	o->counts_types = false;
+	for (size_t k = 0; k < o->by.n; k++) {
+		struct where_order_key *by = &o->by.keys[k];
+		int r = by->as_text ? 0
+				    : mixture_judge(&o->mixtures[k], o->scope,
+						    by->path);
 
-static int offer_to_all(void *arg, uint32_t doc)
-{
-	struct scanned_sort *x = arg;
-	struct ordering *o = x->asked, *ends = x->ends;
-	int r;
-
-	ends[0].first.key.len = ends[1].first.key.len = 0;
-	r = member_read(o->scope, hit_of(o->part, 0, doc), o->paths[0],
-			&o->room, keep_ends, ends);
-	for (struct ordering *e = ends; e < ends + 2 && r == 0; e++) {
-		e->part = o->part;
-		r = offer(e, doc, buf_slice(&e->first.key));
+		if (r < 0)
+			return r;
+		by->as_text |= r == MIXTURE_AS_TEXT;
+		result |= r;
 	}
-	return r != 0 ? r
-		      : offer(o, doc,
-			      buf_slice(&ends[o->first.descending].first.key));
+	return result;
 }
 
-/* Fills log_scan.ends too. */
-static int offer_whole_log(struct ordering *o)
-{
-	struct log_scan *scan = o->scope->scan;
-	struct scanned_sort x = {.asked = o};
-	int r;
-
-	for (size_t i = 0; i < 2; i++)
-		x.ends[i] = (struct ordering){.scope = o->scope,
-					      .wanted = END_HITS,
-					      .worst.hit = HIT_NONE,
-					      .first.descending = i == 1};
-	r = select_scan(o->scope, &o->part, offer_to_all, &x);
-	scan->nsorted = scan->count;
-	for (size_t i = 0, n; i < 2; i++) {
-		const struct offer *list = offers_of(&x.ends[i], &n);
-
-		buf_release(&scan->ends[i]);
-		while (n-- > 0)
-			scan_add_hit(&scan->ends[i], list[n].hit);
-		if (r == 0 && buf_failed(&scan->ends[i]))
-			r = no_memory();
-		ordering_release(&x.ends[i]);
-	}
-	return r;
-}
-
-static int offer_again(void *arg)
+/* Damage is reported when a document is offered. */
+static int count_doc(void *arg, uint32_t doc)
 {
 	struct ordering *o = arg;
-	uint64_t hit = o->scope->scan->hit;
+	uint64_t hit = hit_of(o->part, 0, doc);
+	struct json_values own, *json = &own;
+	int r = member_json(o->scope, hit, &json);
 
-	o->part = (unsigned)(hit >> 32);
-	return offer_read(o, (uint32_t)hit);
+	for (size_t k = 0; k < o->by.n && r == 0; k++)
+		r = read_best(o, json, hit, k, &o->further);
+	return r != KV_EDAMAGED ? r : 0;
+}
+
+static int offer_indexed(struct ordering *o)
+{
+	const struct scope *s = o->scope;
+	int r = 0;
+
+	for (size_t k = 0; k < o->by.n; k++)
+		o->counts_types |= !o->by.keys[k].as_text &&
+				   !mixture_is_pure(s, o->paths[k]);
+	for (; o->counts_types && o->part < s->nparts && r == 0; o->part++)
+		r = doc_set_visit(&s->selected[o->part], count_doc, o);
+	if (r == 0)
+		r = judge(o);
+	r = MIN(r, 0);
+	for (o->part = 0; o->part < s->nparts && r == 0; o->part++)
+		r = offer_part(o);
+	return r;
 }
 
 static int offer_scanned(struct ordering *o)
 {
-	const struct scope *s = o->scope;
-	struct log_scan *scan = s->scan;
-	struct buf asked = {0};
 	int r;
 
 	if (o->by.n == 0)
-		return select_scan(s, &o->part, offer_with_key, o);
-	buf_append(&asked, &o->paths[0], sizeof(o->paths[0]));
-	select_describe(s->query, &asked);
-	if (buf_failed(&asked)) {
-		r = no_memory();
-	} else if (o->by.n == 1 && o->wanted <= END_HITS &&
-		   slice_eq(buf_slice(&asked), buf_slice(&scan->sorted))) {
-		scan->count = scan->nsorted;
-		scan->is_counted = true;
-		r = scan_documents(s, &scan->ends[o->first.descending],
-				   offer_again, o);
-	} else {
-		r = offer_whole_log(o);
-	}
-	buf_release(&scan->sorted);
-	/* The next search must meet the damage too. */
-	if (r == 0 && !s->query->skip_damaged)
-		scan->sorted = asked;
-	else
-		buf_release(&asked);
-	return r;
+		return select_scan(o->scope, &o->part, offer_with_key, o);
+	o->counts_types = true;
+	r = select_scan(o->scope, &o->part, offer_read, o);
+	if (r == 0)
+		r = judge(o);
+	if (r != MIXTURE_AS_TEXT)
+		return r;
+	o->offers.len = o->values.len = 0;
+	o->worst.hit = HIT_NONE;
+	return select_scan(o->scope, &o->part, offer_read, o);
 }
 
 /* ---- the result ---- */
@@ -504,7 +510,9 @@ int order_selected(struct top *top)
 	struct ordering o = {.scope = s,
 			     .wanted = MIN(top->max, s->docs),
 			     .worst.hit = HIT_NONE};
-	int r = s->query->sort.data != NULL
+	int r = s->query->sort.data != NULL &&
+				!slice_eq(s->query->sort,
+					  slice_str(WHERE_KEY_ORDER))
 			? where_parse_order(s->query->sort, &o.by)
 			: 0;
 
@@ -513,10 +521,14 @@ int order_selected(struct top *top)
 	for (size_t i = 0; i < o.by.n && r == 0; i++)
 		r = member_resolve(s, o.by.keys[i].path, &o.paths[i]);
 	o.first.descending = o.by.keys[0].descending;
-	if (r == 0 && s->scan != NULL)
-		r = offer_scanned(&o);
-	for (; o.part < s->nparts && r == 0; o.part++)
-		r = offer_part(&o);
+	o.mixtures = calloc(o.by.n + 1, sizeof(*o.mixtures));
+	if (r == 0 && o.mixtures == NULL)
+		r = no_memory();
+	if (r == 0)
+		r = s->scan != NULL ? offer_scanned(&o) : offer_indexed(&o);
+	for (size_t i = 0; i < o.by.n && r == 0 && o.offers.len != 0; i++)
+		if (!o.has_scalar[i])
+			r = names_require(s, o.by.keys[i].path, o.paths[i]);
 	if (r == 0)
 		r = take_offers(&o, top);
 	ordering_release(&o);

@@ -7,8 +7,8 @@
 #include "search/query/log_scan.h"
 
 /* Sets s->selected, where some may be dead. KV_ENOMEM, the error of
- * scope_check(), or KV_EDAMAGED: a value that had to be read is. Release it in
- * any case. */
+ * scope_check(), KV_EDATA: a condition cannot be decided, or KV_EDAMAGED: a
+ * value that had to be read is. Release it in any case. */
 MUST_CHECK int select_documents(struct scope *s);
 void select_release(struct scope *s);
 
@@ -16,13 +16,9 @@ void select_release(struct scope *s);
 void select_results(const struct scope *s);
 uint64_t select_count(const struct scope *s);
 
-/* Appends a text that identifies the query's conditions. Further conditions
- * extend it, but further alternatives change it. */
-void select_describe(const struct search_query *q, struct buf *out);
-
 /* Instead of a selection, where s->scan is set: counts the results, and passes
- * each to `fn` after setting *part. Both may be NULL. Errors as
- * scan_documents(). */
+ * each to `fn` after setting *part. Both may be NULL. KV_EDATA, or the
+ * errors of scan_documents(). */
 MUST_CHECK int select_scan(const struct scope *s, unsigned *part,
 			   int (*fn)(void *arg, uint32_t doc), void *arg);
 

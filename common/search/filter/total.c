@@ -7,6 +7,7 @@
  */
 #include "search/filter/total.h"
 
+#include "search/filter/member.h"
 #include "search/text/scalar.h"
 
 #include <assert.h>
@@ -119,22 +120,54 @@ static int write_sum(struct totalling *t, const struct exact_sum *sum,
 
 /* ---- documents ---- */
 
+static int refuse(const struct totalling *t, struct slice json)
+{
+	char shown[3][KEY_TEXT_MAX];
+
+	return err_set(KV_EDATA,
+		       "cannot sum '%s': '%s' has %s there, which is not a "
+		       "number; " MEMBER_REMEDY,
+		       key_text(t->scope->query->sum, shown[0]),
+		       key_text(hit_key(t->scope, t->hit), shown[1]),
+		       *json.data == '{' ? "an object"
+					 : key_text(json, shown[2]));
+}
+
+static int add_value(struct totalling *t, struct slice json)
+{
+	struct slice text = json;
+	struct decimal d;
+
+	if (*json.data == '"') {
+		t->room.len = 0;
+		scalar_of_text(&t->room, slice_of(json.data + 1, json.len - 2),
+			       true);
+		if (buf_failed(&t->room))
+			return no_memory();
+		text = slice_from(buf_slice(&t->room), 1);
+	}
+	if ((*json.data != '"' || notation_is_numeral(text)) &&
+	    scalar_parse_decimal(text, &d))
+		return add_number(t, d);
+	/* The placeholders include null and NaN. */
+	if (text.len != 0 && !notation_is_placeholder(text))
+		return refuse(t, json);
+	t->sum.skipped++;
+	return 0;
+}
+
 int total_read(struct totalling *t, uint64_t hit, struct json_values *v)
 {
-	struct decimal d;
 	int r = 0;
 
 	t->hit = hit;
 	t->sum.summed = t->sum.skipped = 0;
 	for (int i = t->sum.from; i < t->sum.to; i++)
 		*limb(t, &t->sum, i) = 0;
-	while (r == 0 && json_values_next(v)) {
-		if (v->path != t->path || *v->text.data == '[')
-			continue;
-		if (scalar_parse_decimal(v->text, &d))
-			r = add_number(t, d);
-		else
-			t->sum.skipped++;
+	for (json_values_rewind(v); r == 0 && json_values_find(v, t->path);) {
+		t->has_member = true;
+		if (*v->text.data != '[')
+			r = add_value(t, v->text);
 	}
 	return r;
 }

@@ -18,13 +18,15 @@ struct totalling {
 	const struct scope *scope;
 	uint64_t path;
 	struct buf sums, limbs, room;
+	bool has_member; /* some document had */
 
 	/* The current document. */
 	uint64_t hit;
 	struct exact_sum sum;
 };
 
-/* Makes it the current document. KV_ETOOBIG, KV_ENOMEM. */
+/* Makes it the current document. KV_EDATA: it has text for a number.
+ * KV_ETOOBIG, KV_ENOMEM. */
 MUST_CHECK int total_read(struct totalling *t, uint64_t hit,
 			  struct json_values *v);
 /* Adds that document to a group. KV_ENOMEM. */

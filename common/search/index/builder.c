@@ -247,7 +247,8 @@ static bool add_values(struct builder *b, struct slice json)
 			b->flags |= PART_LACKS_VALUES;
 			break;
 		}
-		if (!add_value(b, v.path, slice_str(""), 2))
+		if (!slice_eq(v.text, slice_str("\"\"")) &&
+		    !add_value(b, v.path, slice_str(""), 2))
 			return false;
 		if (json_is_container(v.text))
 			continue;
@@ -308,7 +309,7 @@ int builder_add(struct builder *b, const struct stored_item *item,
 	struct words w;
 	bool ok;
 
-	if (!text_is_utf8(text)) {
+	if (!text_is_searchable(text)) {
 		b->left_out++;
 		if (item->vector.len == 0)
 			return 0;

@@ -13,8 +13,8 @@
  *
  * In memory, a posting is document << 16 | frequency, and an occurrence is
  * document << 16 | position, both within one chunk. Positions begin with 1.
- * Words after the 65,534th have POSITION_LAST: they are found, but not in
- * phrases.
+ * Words after the 65,534th have POSITION_LAST: a search for a phrase reads
+ * such a value.
  */
 #ifndef SEARCH_POSTINGS_H
 #define SEARCH_POSTINGS_H

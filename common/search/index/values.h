@@ -7,8 +7,8 @@
  * key is cut to its head, and followed by its hash; only the head then sorts
  * it.
  *
- * The term with the empty key occurs in each document that has the path: twice
- * if it has more than one value there, or an array.
+ * The term with the empty key occurs in each document that has more than the
+ * empty string at the path: twice if it has several values there, or an array.
  */
 #ifndef SEARCH_VALUES_H
 #define SEARCH_VALUES_H

@@ -49,7 +49,7 @@ static int open_document(const struct scope *s, unsigned slot, uint64_t offset,
 	r = view_value(&s->view->segments[slot], item);
 	if (r != 0)
 		return r == KV_EDAMAGED ? scope_cannot_read(s, item->key) : r;
-	if (!text_is_utf8(item->value)) {
+	if (!text_is_searchable(item->value)) {
 		if (item->vector.len == 0)
 			return 0;
 		item->value.len = 0;
@@ -83,6 +83,7 @@ static int read_range(const struct scope *s, struct scan_range range,
 		      int (*fn)(void *arg), void *arg)
 {
 	const struct view_segment *vs = &s->view->segments[range.slot];
+	struct buf *sample = &s->scan->sample;
 	struct view_reader reader;
 	struct stored_item item;
 	uint64_t offset;
@@ -99,6 +100,8 @@ static int read_range(const struct scope *s, struct scan_range range,
 			r = check_skipped(s, &reader);
 		if (r == 0 && found && view_is_live(vs, offset))
 			r = open_document(s, range.slot, offset, &item);
+		if (r == FOUND && sample->len < SCAN_SAMPLE * sizeof(uint64_t))
+			buf_append(sample, &s->scan->hit, sizeof(uint64_t));
 		if (r == FOUND)
 			r = fn(arg);
 	}
@@ -127,10 +130,14 @@ int scan_documents(const struct scope *s, const struct buf *hits,
 	int r = 0;
 
 	s->scan->passes += hits == NULL;
+	if (hits == NULL)
+		buf_release(&s->scan->sample);
 	for (size_t i = 0; i < n && r == 0; i++)
-		r = hits != NULL
-			    ? read_hit(s, get_le64(hits->data + 8 * i), fn, arg)
-			    : read_range(s, ranges[i], fn, arg);
+		r = hits != NULL ? read_hit(s,
+					    ((const uint64_t *)(const void *)
+						     hits->data)[i],
+					    fn, arg)
+				 : read_range(s, ranges[i], fn, arg);
 	s->scan->hit = HIT_NONE;
 	return r;
 }

@@ -10,12 +10,13 @@
 #include "search/query/scope.h"
 #include "search/text/json_values.h"
 
+#define SCAN_SAMPLE 1000u
+
 struct scan_range {
 	unsigned slot;
 	uint64_t from, to;
 };
 
-/* It lasts while the live items and the prefix of the queries stay the same. */
 struct log_scan {
 	struct slice prefixes; /* see index_wants_key() */
 	struct buf ranges;
@@ -29,30 +30,14 @@ struct log_scan {
 	/* What select_scan() has found. */
 	bool is_counted; /* `count` is that of the current query */
 	uint64_t count;
-	struct buf types;      /* that occur at the paths tested so far */
-	struct buf conditions; /* that `hits` have met; empty: unknown */
-	struct buf hits;
 
-	/* Grouping has found that all documents have this; or PATH_ROOT. */
-	uint64_t common_path, documents;
-
-	/* What the last sort has found. */
-	struct buf sorted; /* its path and conditions; empty: unknown */
-	uint64_t nsorted;
-	struct buf ends[2]; /* the first hits, ascending and descending */
+	/* The first documents of the last pass. */
+	struct buf sample;
 };
 
 /* `prefixes` are those of search_options, each after its length (8). */
 bool index_wants_key(struct slice prefixes, struct slice key);
 bool index_wants_item(struct slice prefixes, const struct stored_item *item);
-
-static inline void scan_add_hit(struct buf *hits, uint64_t hit)
-{
-	char bytes[8];
-
-	put_le64(bytes, hit);
-	buf_append(hits, bytes, sizeof(bytes));
-}
 
 /* Calls `fn` for each document that the query may see, or only for `hits`
  * unless that is NULL. Returns its first result other than 0, KV_ENOMEM, or the

@@ -3,11 +3,14 @@
  *
  * In each chunk, the occurrences of the rarest word say where the phrase could
  * begin. The other words, the breaks between JSON values, and the member that
- * it must be in, only filter that list.
+ * it must be in, only filter that list. A value in which that word comes too
+ * late to have a position is read instead.
  */
 #include "search/query/phrase.h"
 
 #include "search/query/expand.h"
+#include "search/text/phrase_text.h"
+#include "search/text/typo.h"
 
 #include <stdlib.h>
 
@@ -18,6 +21,9 @@
 struct finder {
 	const struct scope *scope;
 	struct part *part;
+	const struct expr *expr;
+	const struct expr_node *node;
+	struct buf late;   /* documents to read */
 	struct buf *words; /* for each, its array of struct term */
 	uint32_t nwords;
 	struct term member; /* docs is 0: any */
@@ -206,18 +212,25 @@ static uint32_t rarest_word(const struct finder *f, uint32_t chunk)
 /* ---- filters: each returns how many starts are left ---- */
 
 /* From occurrences of word i to where the phrase would begin. */
-static uint32_t move_to_start(const struct finder *f, uint32_t *list,
-			      uint32_t n, uint32_t i)
+static uint32_t move_to_start(struct finder *f, uint32_t *list, uint32_t n,
+			      uint32_t i)
 {
-	uint32_t kept = 0;
+	uint32_t kept = 0, last_late = UINT32_MAX;
 
 	if (f->nwords == 1 && f->member.docs == 0)
 		return n;
 	for (uint32_t j = 0; j < n; j++) {
 		uint32_t position = list[j] & 0xffff;
+		uint32_t doc = list[j] >> 16;
 
-		if (position > i && position - i + f->nwords <= POSITION_LAST)
-			list[kept++] = list[j] - i;
+		if (position < POSITION_LAST &&
+		    position + f->nwords <= POSITION_LAST + i) {
+			if (position > i)
+				list[kept++] = list[j] - i;
+		} else if (doc != last_late) {
+			last_late = doc;
+			buf_append(&f->late, &doc, sizeof(doc));
+		}
 	}
 	return kept;
 }
@@ -292,6 +305,81 @@ static inline uint32_t keep_by_term(struct finder *f, struct term term,
 	return kept;
 }
 
+/* ---- values with more words than positions ---- */
+
+static enum expansion expansion_of(const struct scope *s,
+				   const struct expr_node *node, uint32_t i)
+{
+	if (node->prefix && i == node->nwords - 1)
+		return EXPAND_PREFIX;
+	return s->query->fuzzy && !node->exact ? EXPAND_TYPOS : EXPAND_EXACT;
+}
+
+static bool word_fits(const void *finder, uint32_t i, struct slice word)
+{
+	const struct finder *f = finder;
+	struct slice wanted =
+		expr_text(f->expr, &f->expr->words[f->node->word + i]);
+	enum expansion how = expansion_of(f->scope, f->node, i);
+
+	if (how == EXPAND_PREFIX)
+		return slice_has_prefix(word, wanted);
+	return slice_eq(word, wanted) ||
+	       (how == EXPAND_TYPOS && typo_is_near(wanted, word));
+}
+
+/* 1 if the document may be a result and has the phrase, 0, or an error. */
+static int read_late(const struct finder *f, uint32_t chunk, uint32_t doc)
+{
+	const struct scope *s = f->scope;
+	struct phrase_pattern pattern = {f->nwords, word_fits, f, {0}};
+	char room[MEMBER_TERM_MAX];
+	struct stored_item item;
+	struct filter filter;
+	unsigned part = 0;
+	int r = scope_check(s);
+
+	while (s->parts[part] != f->part)
+		part++;
+	if (r != 0 || !filter_open(&filter, s, part, chunk) ||
+	    !filter_has(&filter, doc))
+		return r;
+	r = hit_item(s, hit_of(part, chunk, doc), &item);
+	if (r == KV_EDAMAGED)
+		return scope_cannot_read(s,
+					 hit_key(s, hit_of(part, chunk, doc)));
+	if (s->query->field.len != 0)
+		pattern.member = member_term(s->query->field, room);
+	return r != 0 ? r : phrase_is_in(&pattern, item.value, s->stemmer);
+}
+
+/* Adds one start for each of f->late that has the phrase. */
+static int add_late(struct finder *f, uint32_t chunk, uint32_t *n)
+{
+	const uint32_t *docs = (const void *)f->late.data;
+	size_t count = f->late.len / sizeof(*docs);
+	uint32_t *starts;
+
+	if (count == 0)
+		return buf_failed(&f->late) ? no_memory() : 0;
+	f->late.len = 0;
+	f->starts.len = *n * sizeof(*starts);
+	if (scope_reserve(f->scope, &f->starts,
+			  (*n + (2 * count)) * sizeof(*starts)) == NULL)
+		return KV_ENOMEM;
+	starts = (void *)f->starts.data;
+	for (size_t i = 0; i < count; i++) {
+		int r = read_late(f, chunk, docs[i]);
+
+		if (r < 0)
+			return r;
+		if (r != 0)
+			starts[(*n)++] = docs[i] << 16 | POSITION_LAST;
+	}
+	sort(starts, starts + *n, *n);
+	return 0;
+}
+
 /* Leaves *n starts of the phrase in f->starts. */
 static int find_starts(struct finder *f, uint32_t chunk, uint32_t *n)
 {
@@ -323,6 +411,8 @@ static int find_starts(struct finder *f, uint32_t chunk, uint32_t *n)
 	if (f->breaks.docs != 0 && *n != 0)
 		*n = keep_by_term(f, f->breaks, chunk, *n, f->nwords - 1,
 				  has_break, false);
+	if (r == 0)
+		r = add_late(f, chunk, n);
 	return r != 0 ? r : scope_check(f->scope);
 }
 
@@ -371,14 +461,6 @@ static int compute(struct finder *f, struct phrase *ph)
 	return r;
 }
 
-static enum expansion expansion_of(const struct scope *s,
-				   const struct expr_node *node, uint32_t i)
-{
-	if (node->prefix && i == node->nwords - 1)
-		return EXPAND_PREFIX;
-	return s->query->fuzzy && !node->exact ? EXPAND_TYPOS : EXPAND_EXACT;
-}
-
 static int find_words(struct finder *f, struct phrase *ph, const struct expr *e,
 		      const struct expr_node *node)
 {
@@ -406,6 +488,8 @@ int phrase_find(struct phrase *ph, const struct scope *s, struct part *p,
 {
 	struct finder f = {.scope = s,
 			   .part = p,
+			   .expr = e,
+			   .node = node,
 			   .nwords = node->nwords,
 			   .out = &ph->computed};
 	char room[WORD_MAX];
@@ -431,6 +515,7 @@ int phrase_find(struct phrase *ph, const struct scope *s, struct part *p,
 	free(f.words);
 	buf_release(&f.starts);
 	buf_release(&f.other);
+	buf_release(&f.late);
 	return r;
 }
 

@@ -49,6 +49,17 @@ static inline bool json_values_next(struct json_values *v)
 	return true;
 }
 
+/* The same, to the next one with that path. */
+static inline bool json_values_find(struct json_values *v, uint64_t path)
+{
+	while (v->next < v->nflat && v->flat[v->next].path != path)
+		v->next++;
+	while (json_values_next(v))
+		if (v->path == path)
+			return true;
+	return false;
+}
+
 /* All of the current one. What it contains is then skipped. */
 struct slice json_values_take(struct json_values *v);
 

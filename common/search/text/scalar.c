@@ -23,6 +23,10 @@
 #define EXPONENT_MAX (INT64_C(1) << 56)
 #define EXPONENT_HUGE (2 * EXPONENT_MAX)
 
+/* No key without a spelling ends with this byte. */
+#define SPELLING_END '\200'
+#define TIME_BIAS (INT64_C(1) << 36) /* the year 1 is above it */
+
 /* Zeros that are written instead of an exponent. */
 #define ZEROS_MAX 20
 
@@ -41,7 +45,7 @@ bool scalar_of_name(struct buf *key, struct slice text)
 	return false;
 }
 
-void scalar_of_string(struct buf *key, struct slice text, bool escaped)
+void scalar_of_text(struct buf *key, struct slice text, bool escaped)
 {
 	const char *at = text.data, *end = text.data + text.len, *escape;
 	char room[4];
@@ -156,6 +160,87 @@ bool scalar_of_number(struct buf *key, struct slice text)
 	return true;
 }
 
+/* ---- strings ---- */
+
+void scalar_of_time(struct buf *key, int64_t seconds, uint32_t nanoseconds)
+{
+	uint64_t biased = (uint64_t)(seconds + TIME_BIAS);
+	uint64_t low = htobe64(biased << 32 | nanoseconds);
+
+	buf_append_char(key, SCALAR_TIME);
+	buf_append_char(key, (char)(biased >> 32));
+	buf_append(key, &low, sizeof(low));
+}
+
+static void append_spelling(struct buf *key, enum scalar_spelling kind,
+			    struct slice text)
+{
+	buf_append(key, (char[]){'\0', (char)kind}, 2);
+	buf_append_slice(key, text);
+	buf_append_char(key, SPELLING_END);
+}
+
+static void append_numeral(struct buf *key, struct slice text)
+{
+	bool has_point = memchr(text.data, '.', text.len) != NULL;
+
+	(void)scalar_of_number(key, text);
+	if (!has_point && text.len > 1 && *text.data == '0')
+		append_spelling(key, SPELLING_CODE, text);
+	else if (has_point && text.data[text.len - 1] == '0')
+		append_spelling(key, SPELLING_EQUAL, text);
+}
+
+void scalar_of_string(struct buf *key, struct slice text, bool escaped)
+{
+	size_t begin = key->len;
+	struct time_span time;
+	char copy[64];
+
+	scalar_of_text(key, text, escaped);
+	if (buf_failed(key) || key->len - begin > sizeof(copy))
+		return;
+	text = slice_from(buf_slice(key), begin + 1);
+	if (text.len == 0 || notation_is_placeholder(text)) {
+		key->data[begin] = SCALAR_BLANK;
+	} else if (notation_is_numeral(text)) {
+		text.data = memcpy(copy, text.data, text.len);
+		key->len = begin;
+		append_numeral(key, text);
+	} else if (notation_time(text, &time)) {
+		text.data = memcpy(copy, text.data, text.len);
+		key->len = begin;
+		scalar_of_time(key, time.seconds, time.nanoseconds);
+		append_spelling(key, SPELLING_EQUAL, text);
+	} else if (notation_is_figure(text)) {
+		key->data[begin] = SCALAR_FIGURE;
+	}
+}
+
+struct slice scalar_value(struct slice key)
+{
+	const char *nul;
+
+	if (key.len < 2 || key.data[key.len - 1] != SPELLING_END ||
+	    *key.data > SCALAR_TIME)
+		return key;
+	nul = memrchr(key.data, '\0', key.len - 2);
+	return nul != NULL ? slice_of(key.data, (size_t)(nul - key.data)) : key;
+}
+
+struct slice scalar_spelling(struct slice key)
+{
+	size_t at = scalar_value(key).len;
+
+	return at == key.len ? slice_str("")
+			     : slice_of(key.data + at + 2, key.len - at - 3);
+}
+
+bool scalar_is_string(struct slice key)
+{
+	return *key.data >= SCALAR_TIME || scalar_spelling(key).len != 0;
+}
+
 void scalar_of_json(struct buf *key, struct slice text)
 {
 	if (*text.data == '"')
@@ -236,6 +321,10 @@ bool scalar_write(struct buf *out, struct slice key)
 {
 	int type = key.len != 0 ? *key.data : 0;
 
+	if (scalar_spelling(key).len != 0) {
+		buf_append_slice(out, scalar_spelling(key));
+		return true;
+	}
 	switch (type) {
 	case SCALAR_NULL:
 	case SCALAR_FALSE:
@@ -254,7 +343,9 @@ bool scalar_write(struct buf *out, struct slice key)
 	case SCALAR_POSITIVE:
 		return write_number(out,
 				    (struct encoded){slice_from(key, 1), 0});
+	case SCALAR_FIGURE:
 	case SCALAR_STRING:
+	case SCALAR_BLANK:
 		buf_append_slice(out, slice_from(key, 1));
 		return true;
 	default:

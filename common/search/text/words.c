@@ -425,7 +425,7 @@ int words_describe(const char *language, struct buf *out)
 	return buf_failed(out) ? no_memory() : 0;
 }
 
-bool text_is_utf8(struct slice text)
+static bool is_utf8(struct slice text)
 {
 	const char *at = text.data, *end = text.data + text.len;
 
@@ -442,4 +442,17 @@ bool text_is_utf8(struct slice text)
 			return false;
 		at += bytes;
 	}
+}
+
+bool text_is_searchable(struct slice text)
+{
+	if (is_utf8(text))
+		return true;
+	for (size_t i = 0; i < text.len; i++) {
+		unsigned char c = (unsigned char)text.data[i];
+
+		if (c < ' ' && (c < '\b' || c > '\r') && c != '\033')
+			return false;
+	}
+	return true;
 }

@@ -87,6 +87,8 @@ int words_describe(const char *language, struct buf *out);
 /* Up to 7 bytes behind the word are read, and make no difference. */
 uint32_t word_hash(struct slice word);
 
-bool text_is_utf8(struct slice text);
+/* False for binary data: it is not UTF-8, and has control characters that text
+ * does not have. In other text, a byte that is not UTF-8 ends a word. */
+bool text_is_searchable(struct slice text);
 
 #endif

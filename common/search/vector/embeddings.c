@@ -146,7 +146,7 @@ static int read_text(const struct attached_doc *doc, struct slice *text)
 			: KV_EDAMAGED;
 
 	*text = r == 0 && (!(doc->flags & DOC_VECTOR) ||
-			   text_is_utf8(item.value))
+			   text_is_searchable(item.value))
 			? item.value
 			: slice_of("", 0);
 	return r == KV_EDAMAGED ? err_set(r, "a value is damaged") : r;

@@ -346,7 +346,7 @@ static void what_is_no_reply_is_a_protocol_error(void)
 	arena_free(a);
 }
 
-static void text_is_utf8_without_nul(void)
+static void text_is_searchable_without_nul(void)
 {
 	CHECK(json_is_text(NO_ID));
 	CHECK(json_is_text(slice_str("plain, \"quoted\", \x01 and \x7f")));
@@ -390,5 +390,6 @@ TEST_MAIN(T(replies_are_written_to_the_letter),
 	  T(unknown_fields_of_a_reply_are_ignored),
 	  T(an_interim_reply_says_whether_the_node_lags),
 	  T(an_unparsed_line_gets_progress_only_without_an_id),
-	  T(what_is_no_reply_is_a_protocol_error), T(text_is_utf8_without_nul),
+	  T(what_is_no_reply_is_a_protocol_error),
+	  T(text_is_searchable_without_nul),
 	  T(info_survives_writing_and_reading))

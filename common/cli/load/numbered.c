@@ -1,0 +1,92 @@
+/*
+ * numbered.c - see numbered.h.
+ */
+#include "cli/load/numbered.h"
+
+#include "base/err.h"
+#include "client/client.h"
+
+#include <sys/param.h>
+
+#define KEYS_AT_ONCE 512u
+
+/* 1 if the store has no key among those of the rows, 0 if it may, or an error.
+ */
+static int is_vacant(kv *db, const struct change *rows, size_t n)
+{
+	struct request req = {
+		.op = OP_SCAN,
+		.has_range = true,
+		.range = {.from = rows->key, .limit = 1, .keys_only = true}};
+	struct slice last = rows->key;
+	struct reply reply;
+	int r;
+
+	for (size_t i = 1; i < n; i++)
+		if (slice_cmp(rows[i].key, last) > 0)
+			last = rows[i].key;
+		else if (slice_cmp(rows[i].key, req.range.from) < 0)
+			req.range.from = rows[i].key;
+	req.range.prefix = slice_of(last.data, 0);
+	while (req.range.prefix.len < MIN(last.len, req.range.from.len) &&
+	       last.data[req.range.prefix.len] ==
+		       req.range.from.data[req.range.prefix.len])
+		req.range.prefix.len++;
+	r = client_ask(db, &req, &reply);
+	if (r == KV_ETIMEOUT || r == KV_EUNREACHABLE)
+		return r;
+	return r == 0 &&
+	       (reply.nitems == 0 || slice_cmp(reply.items->key, last) > 0);
+}
+
+static int refuse(struct slice key)
+{
+	return err_set(KV_EDATA,
+		       "'%s' exists with another value: give each file its own "
+		       "--prefix, or delete the old rows with --replace",
+		       key_text(key, (char[KEY_TEXT_MAX]){0}));
+}
+
+int numbered_check(kv *db, struct request *req)
+{
+	struct change *rows = req->changes;
+	size_t kept = 0, step = KEYS_AT_ONCE;
+	int r = req->nchanges > step ? is_vacant(db, rows, req->nchanges) : 0;
+
+	for (size_t at = 0; r == 0 && at < req->nchanges;) {
+		struct slice keys[KEYS_AT_ONCE];
+		struct request get = {.op = OP_MGET,
+				      .keys = keys,
+				      .nkeys = MIN(req->nchanges - at, step)};
+		struct reply reply;
+
+		for (size_t i = 0; i < get.nkeys; i++)
+			keys[i] = rows[at + i].key;
+		r = client_ask_any_type(db, &get, &reply);
+		if (r == KV_ETOOBIG && step > 1) {
+			step /= 2;
+			r = 0;
+			continue;
+		}
+		if (r == KV_EPERM)
+			return err_set(
+				r,
+				"cannot check whether the rows overwrite "
+				"others: %s; --force skips the check",
+				err_text());
+		for (size_t i = 0; r == 0 && i < get.nkeys; i++, at++) {
+			const struct item *old = &reply.items[i];
+
+			if (old->found && !old->damaged &&
+			    (old->part ||
+			     !slice_eq(old->value, rows[at].value)))
+				return refuse(keys[i]);
+			if (!old->found || old->damaged ||
+			    rows[at].expires_ms != 0 || old->expires_ms != 0)
+				rows[kept++] = rows[at];
+		}
+	}
+	if (r == 0)
+		req->nchanges = kept;
+	return MIN(r, 0);
+}

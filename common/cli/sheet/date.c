@@ -1,0 +1,153 @@
+/*
+ * date.c - see date.h.
+ */
+#include "cli/sheet/date.h"
+
+#include "search/text/notation.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define CELL_MAX 64u
+#define COUNT(array) (sizeof(array) / sizeof(*(array)))
+
+/* A two-digit year from here to 68 may as well be in the last century. */
+#define SHORT_YEAR_MAX 2040
+
+/* With two formats, the first has the month first. */
+static const struct date_format {
+	const char *formats[2];
+	enum { DAY, MONTH, WITH_TIME } extent;
+} dates[] = {
+	{{"%m/%d/%Y", "%d/%m/%Y"}, DAY},
+	{{"%m.%d.%Y", "%d.%m.%Y"}, DAY},
+	{{"%m-%d-%Y", "%d-%m-%Y"}, DAY},
+	{{"%m/%d/%y", "%d/%m/%y"}, DAY},
+	{{"%m.%d.%y", "%d.%m.%y"}, DAY},
+	{{"%m-%d-%y", "%d-%m-%y"}, DAY},
+	{{"%Y-%m-%d"}, DAY},
+	{{"%Y/%m/%d"}, DAY},
+	{{"%Y.%m.%d"}, DAY},
+	{{"%d %b %Y"}, DAY},
+	{{"%d. %b %Y"}, DAY},
+	{{"%d %b, %Y"}, DAY},
+	{{"%d-%b-%Y"}, DAY},
+	{{"%d/%b/%Y"}, DAY},
+	{{"%Y-%b-%d"}, DAY},
+	{{"%b %d, %Y"}, DAY},
+	{{"%b. %d, %Y"}, DAY},
+	{{"%b %d %Y"}, DAY},
+	{{"%b-%d-%Y"}, DAY},
+	{{"%d %b %y"}, DAY},
+	{{"%d-%b-%y"}, DAY},
+	{{"%b %d %T %Y"}, WITH_TIME},
+	{{"%b %d %T UTC %Y"}, WITH_TIME},
+	{{"%b %d %T %z %Y"}, WITH_TIME},
+	{{"%b %Y"}, MONTH},
+	{{"%b-%Y"}, MONTH},
+	{{"%Y/%m"}, MONTH},
+	{{"%m/%Y"}, MONTH},
+};
+
+static const char *const times[] = {"%I:%M:%S %p", "%I:%M %p", "%T", "%R"};
+
+/* Parses all that follows a date, and appends it to `iso`. */
+static bool read_time(const char *text, char *iso, size_t size)
+{
+	if (strchr(" ,T:", *text) == NULL)
+		return false;
+	text += strspn(text, " ,T:");
+	text += strncmp(text, "at ", 3) == 0 ? 3 : 0;
+	for (size_t i = 0; i < COUNT(times); i++) {
+		struct tm tm = {0};
+		const char *rest = strptime(text, times[i], &tm);
+		int fraction;
+
+		if (rest == NULL || *rest == ':')
+			continue;
+		fraction = *rest == '.'
+				   ? 1 + (int)strspn(rest + 1, "0123456789")
+				   : 0;
+		text = rest + fraction + strspn(rest + fraction, " ");
+		/* The caller checks the zone. */
+		if (strncmp(text, "GMT", 3) == 0 ||
+		    strncmp(text, "UTC", 3) == 0)
+			text = text[3] != '\0' ? text + 3 : "Z";
+		return (size_t)snprintf(iso, size, " %02d:%02d:%02d%.*s%s",
+					tm.tm_hour, tm.tm_min, tm.tm_sec,
+					fraction, rest, text) < size;
+	}
+	return false;
+}
+
+static bool read_date(const struct date_format *f, const char *format,
+		      const char *text, char iso[DATE_TEXT_MAX])
+{
+	struct tm tm = {.tm_mday = 1};
+	const char *rest = strptime(text, format, &tm);
+	struct time_span unused;
+	size_t len;
+
+	if (rest == NULL || tm.tm_year < 1000 - 1900 ||
+	    tm.tm_year > 2999 - 1900 || (f->extent != DAY && *rest != '\0'))
+		return false;
+	len = strftime(iso, DATE_TEXT_MAX,
+		       f->extent == MONTH	      ? "%Y-%m"
+		       : f->extent == DAY	      ? "%F"
+		       : strstr(format, "%z") != NULL ? "%F %T%z"
+						      : "%F %T",
+		       &tm);
+	return (*rest == '\0' ||
+		read_time(rest, iso + len, DATE_TEXT_MAX - len)) &&
+	       notation_time(slice_str(iso), &unused);
+}
+
+static enum date_reading judge(const struct date_format *f, const char *text,
+			       const char *iso)
+{
+	const char *format = f->formats[0];
+
+	if (strchr(format, 'y') != NULL &&
+	    strtol(iso, NULL, 10) >= SHORT_YEAR_MAX)
+		return DATE_DOUBTFUL;
+	if (strchr(format, 'b') != NULL)
+		return DATE_CERTAIN;
+	/* 2026.1.2 and 1.2.10 are versions. */
+	if (f->extent == MONTH ||
+	    (format[2] == '.' && strchr(format, 'y') != NULL) ||
+	    (format[1] == 'Y' && format[2] != '/' && strlen(text) < 10))
+		return DATE_DOUBTFUL;
+	return f->formats[1] != NULL ? DATE_ORDERED : DATE_CERTAIN;
+}
+
+enum date_reading date_parse(struct date_reader *r, struct slice cell,
+			     bool day_first, char iso[DATE_TEXT_MAX])
+{
+	char copy[CELL_MAX] = "";
+	const char *text = copy, *after;
+	struct tm unused;
+
+	if (cell.len < strlen("1/2/26") || cell.len >= sizeof(copy))
+		return DATE_NONE;
+	memcpy(copy, cell.data, cell.len);
+	if (isalpha((unsigned char)*text) &&
+	    (after = strptime(text, "%a", &unused)) != NULL)
+		text = after + strspn(after, ",. ");
+	for (size_t n = 0; n < COUNT(dates); n++) {
+		size_t i = (r->date + n) % COUNT(dates);
+		const struct date_format *f = &dates[i];
+		bool is_second = day_first && f->formats[1] != NULL;
+
+		if (read_date(f, f->formats[is_second], text, iso)) {
+			r->date = (unsigned char)i;
+			return judge(f, text, iso);
+		}
+		/* It has this format, in the other order. */
+		if (f->formats[1] != NULL &&
+		    read_date(f, f->formats[!is_second], text, iso))
+			break;
+	}
+	return DATE_NONE;
+}

@@ -1,0 +1,28 @@
+/*
+ * date.h - converts dates and times as people write them to ISO 8601. Names are
+ * English, whatever the locale.
+ */
+#ifndef SHEET_DATE_H
+#define SHEET_DATE_H
+
+#include "base/slice.h"
+
+#define DATE_TEXT_MAX 40u
+
+/* Starts as zeros. The cells of a column usually have one format. */
+struct date_reader {
+	unsigned char date; /* the format that fitted last */
+};
+
+enum date_reading {
+	DATE_NONE,
+	DATE_CERTAIN,
+	DATE_ORDERED,  /* another order of day and month would fit its format */
+	DATE_DOUBTFUL, /* it may be a version or a code, or lacks its century */
+};
+
+/* The cell is trimmed. `day_first` applies to formats like 01/02/2026. */
+enum date_reading date_parse(struct date_reader *r, struct slice cell,
+			     bool day_first, char iso[DATE_TEXT_MAX]);
+
+#endif

@@ -1,0 +1,129 @@
+/*
+ * totals.c - see totals.h.
+ */
+#include "cli/sheet/totals.h"
+
+#include "base/err.h"
+#include "cli/sheet/cell.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+/* How far a displayed total may be from the sum of the displayed cells. */
+#define ROUNDING 0.002
+/* Without a label, a sum must be exact, above this, and of three rows. */
+#define EXACT 1e-9
+#define CHANCE_MAX 20
+
+int totals_init(struct totals *t, size_t columns)
+{
+	*t = (struct totals){.n = columns};
+	t->sums = calloc(2 * columns, sizeof(*t->sums));
+	return t->sums != NULL ? 0 : err_no_memory("the sums of the columns");
+}
+
+void totals_release(struct totals *t)
+{
+	free(t->sums);
+}
+
+void totals_end_group(struct totals *t)
+{
+	for (size_t i = 0; i < 2 * t->n; i++)
+		t->sums[i].group = 0;
+	t->group_rows = 0;
+}
+
+static bool is_near(double sum, double value, double tolerance)
+{
+	return fabs(sum - value) < tolerance * fabs(value);
+}
+
+/* Columns of years, prices or averages have no sums, so half suffice. */
+static enum totals_verdict judge_row(const struct totals *t,
+				     const struct sheet_column *columns,
+				     struct slice key, struct slice first)
+{
+	size_t numbers = 0, sums = 0;
+	bool is_proven = t->group_rows > 1 || t->has_groups;
+
+	for (size_t i = 0; i < t->n; i++) {
+		const double *value = columns[i].value;
+		bool fits = false;
+
+		for (size_t k = 0; k < 2; k++)
+			fits |= is_near(t->sums[(2 * i) + k].group, value[k],
+					ROUNDING) ||
+				is_near(t->sums[(2 * i) + k].all, value[k],
+					ROUNDING);
+		numbers += fabs(value[0]) + fabs(value[1]) > 0;
+		sums += fits;
+	}
+	if (sums == 0)
+		return TOTALS_NO;
+	if (cell_is_total(key) || cell_is_total(first))
+		return is_proven || 2 * sums >= numbers ? TOTALS_YES
+							: TOTALS_PERHAPS;
+	if (!cell_names_total(key) && !cell_names_total(first))
+		return TOTALS_NO;
+	if (2 * sums >= numbers)
+		return is_proven ? TOTALS_YES : TOTALS_PERHAPS;
+	return is_proven ? TOTALS_PERHAPS : TOTALS_NO;
+}
+
+enum totals_verdict totals_add(struct totals *t,
+			       const struct sheet_column *columns,
+			       struct slice key, struct slice first)
+{
+	enum totals_verdict verdict = judge_row(t, columns, key, first);
+
+	if (verdict == TOTALS_YES) {
+		t->has_groups = true;
+		totals_end_group(t);
+		return verdict;
+	}
+	for (size_t i = 0; i < 2 * t->n; i++) {
+		struct totals_column *sum = &t->sums[i];
+
+		sum->last = columns[i / 2].value[i % 2];
+		sum->all += sum->last;
+		sum->group += sum->last;
+		if (t->rows == 0)
+			sum->first = sum->last;
+	}
+	t->rows++;
+	t->group_rows++;
+	return verdict;
+}
+
+enum totals_verdict totals_judge_end(const struct totals *t, bool last,
+				     struct slice label)
+{
+	bool is_labelled = cell_is_total(label);
+	size_t numbers = 0, sums = 0;
+
+	for (size_t i = 0; i < t->n; i++) {
+		bool is_number = false, fits = false;
+
+		for (size_t k = 2 * i; k < 2 * i + 2; k++) {
+			double value =
+				last ? t->sums[k].last : t->sums[k].first;
+
+			is_number |= fabs(value) > 0;
+			fits |= (is_labelled || fabs(value) > CHANCE_MAX) &&
+				is_near(t->sums[k].all - value, value,
+					is_labelled ? ROUNDING : EXACT);
+		}
+		numbers += is_number;
+		sums += fits;
+	}
+	if (sums == 0 || t->rows < 3)
+		return TOTALS_NO;
+	if (is_labelled || label.len == 0)
+		return is_labelled || sums == numbers ? TOTALS_YES
+						      : TOTALS_PERHAPS;
+	/* A record has its own number or date. */
+	return t->rows > 3 && 2 * sums >= numbers && !cell_is_digit(*label.data)
+		       ? TOTALS_PERHAPS
+		       : TOTALS_NO;
+}

@@ -1,0 +1,39 @@
+/*
+ * totals.h - recognises the rows of a sheet that hold the sums of other rows.
+ *
+ * Neither a label nor a sum alone proves that: "Total Recall" is a film, and
+ * small numbers add up by chance.
+ */
+#ifndef SHEET_TOTALS_H
+#define SHEET_TOTALS_H
+
+#include "cli/sheet/column.h"
+
+enum totals_verdict { TOTALS_NO, TOTALS_PERHAPS, TOTALS_YES };
+
+struct totals {
+	size_t n;
+	/* For each column with a decimal point, and then with a comma. */
+	struct totals_column {
+		double first, last, all, group;
+	} * sums;
+	uint64_t rows, group_rows; /* that were added */
+	bool has_groups;
+};
+
+int totals_init(struct totals *t, size_t columns); /* 0 or KV_ENOMEM */
+void totals_release(struct totals *t);
+
+/* Judges the row that the columns have just observed, by two of its cells, and
+ * adds it to the sums unless the verdict is TOTALS_YES. */
+enum totals_verdict totals_add(struct totals *t,
+			       const struct sheet_column *columns,
+			       struct slice key, struct slice first);
+/* After a row that the user has left out. */
+void totals_end_group(struct totals *t);
+
+/* After all rows: judges the first or last, whatever its label. */
+enum totals_verdict totals_judge_end(const struct totals *t, bool last,
+				     struct slice label);
+
+#endif

@@ -1,0 +1,448 @@
+/*
+ * condition.c - see condition.h.
+ */
+#include "search/filter/condition.h"
+
+#include "search/filter/names.h"
+#include "search/text/scalar.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <sys/param.h>
+
+/* condition.keys has space for this many keys of the operand, so that its
+ * slices stay valid. */
+#define KEYS_MAX 16u
+#define KEY_OVERHEAD 32u
+
+/* The one-byte keys that begin each type. */
+static const char types[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11};
+_Static_assert(sizeof(types) == SCALAR_END + 1, "one for each type");
+
+/* After the empty string. */
+static const char placeholders[] = {SCALAR_BLANK, '\0'};
+
+/* ---- from an operand to spans ---- */
+
+static struct slice first_of(int type)
+{
+	return slice_of(&types[type], 1);
+}
+
+static struct key_span types_from(int first, int last)
+{
+	return (struct key_span){first_of(first), first_of(last + 1)};
+}
+
+static void add(struct key_spans *spans, struct key_span span)
+{
+	assert(spans->n < SPANS_MAX);
+	spans->list[spans->n++] = span;
+}
+
+/* A key and n further bytes. */
+static struct slice extend(struct condition *c, struct slice key,
+			   const char *bytes, size_t n)
+{
+	size_t at = c->keys.len;
+
+	assert(c->keys.cap - at >= key.len + n);
+	buf_append_slice(&c->keys, key);
+	buf_append(&c->keys, bytes, n);
+	return slice_from(buf_slice(&c->keys), at);
+}
+
+static struct key_span only(struct condition *c, struct slice key)
+{
+	return (struct key_span){key, extend(c, key, "", 1)};
+}
+
+/* A number or an instant in all its spellings. */
+static struct key_span spellings(struct condition *c, struct slice value)
+{
+	return (struct key_span){value, extend(c, value, "\1", 1)};
+}
+
+static struct slice time_key(struct condition *c, int64_t seconds,
+			     uint32_t nanoseconds)
+{
+	size_t at = c->keys.len;
+
+	scalar_of_time(&c->keys, seconds, nanoseconds);
+	return slice_from(buf_slice(&c->keys), at);
+}
+
+/* What the operand stands for. An empty `from` means that it has no such
+ * meaning. */
+struct meanings {
+	struct slice string; /* the key of a string with its text */
+	struct key_span number, time;
+};
+
+static bool is_year(struct slice text, struct time_span *span)
+{
+	int year = 0;
+
+	for (size_t i = 0; i < text.len && i < 4; i++)
+		year = isdigit((unsigned char)text.data[i]) && year >= 0
+			       ? (10 * year) + (text.data[i] - '0')
+			       : -1;
+	if (text.len != 4 || year < 1000)
+		return false;
+	*span = notation_year(year);
+	return true;
+}
+
+static struct meanings read_operand(struct condition *c, struct where_word w)
+{
+	struct meanings m = {0};
+	struct time_span t;
+	size_t at;
+
+	scalar_of_text(&c->keys, w.text, w.quote == '"');
+	c->operand = slice_from(buf_slice(&c->keys), 1);
+	at = c->keys.len;
+	scalar_of_string(&c->keys, c->operand, false);
+	m.string = slice_from(buf_slice(&c->keys), at);
+	c->type = (unsigned char)*m.string.data;
+	at = c->keys.len;
+	if (scalar_of_number(&c->keys, c->operand))
+		m.number = spellings(c, slice_from(buf_slice(&c->keys), at));
+	c->is_time = is_year(c->operand, &t) || notation_time(c->operand, &t);
+	if (c->is_time) {
+		m.time = spellings(c, time_key(c, t.seconds, t.nanoseconds));
+		if (t.length != 0)
+			m.time.to = time_key(c, t.seconds + t.length, 0);
+	}
+	return m;
+}
+
+static void make_number_equality(struct condition *c, const struct meanings *m)
+{
+	struct slice value = m->number.from;
+	struct slice codes = extend(c, value, (char[]){0, SPELLING_CODE}, 2);
+	struct decimal d;
+
+	add(&c->met, (struct key_span){value, codes});
+	(void)scalar_parse_decimal(c->operand, &d);
+	if (d.first != NULL &&
+	    d.last - d.first + 1 -
+			    (memchr(d.first, '.', (size_t)(d.last - d.first)) !=
+			     NULL) >
+		    d.exponent) {
+		c->suspicion = SUSPECT_VERSION;
+		c->own = only(c, value);
+		c->other = (struct key_span){c->own.to, codes};
+	} else {
+		c->suspicion = SUSPECT_NOTATION;
+		c->own = c->met.list[0];
+		c->other = (struct key_span){codes, m->number.to};
+	}
+}
+
+/* The spans are added in their order. */
+static void make_equality(struct condition *c, const struct meanings *m)
+{
+	struct slice spelling = scalar_spelling(m->string);
+	bool is_code = spelling.len != 0 && spelling.data[-1] == SPELLING_CODE;
+	size_t at = c->keys.len;
+
+	if (c->is_quoted) {
+		add(&c->met, only(c, m->string));
+		return;
+	}
+	if (scalar_of_name(&c->keys, c->operand))
+		add(&c->met, only(c, slice_from(buf_slice(&c->keys), at)));
+	if (m->number.from.len != 0 && !is_code)
+		make_number_equality(c, m);
+	if (c->is_time)
+		add(&c->met, m->time);
+	if (is_code || c->type > SCALAR_TIME)
+		add(&c->met, only(c, m->string));
+	if (is_code) {
+		c->suspicion = SUSPECT_NOTATION;
+		c->own = c->met.list[0];
+		c->other = m->number;
+	} else if (m->number.from.len != 0 || c->is_time) {
+		add(&c->undecided, types_from(SCALAR_FIGURE, SCALAR_FIGURE));
+	} else if (c->type == SCALAR_FIGURE) {
+		c->suspicion = SUSPECT_NOTATION;
+		c->own = types_from(SCALAR_FIGURE, SCALAR_STRING);
+		c->other = types_from(SCALAR_NEGATIVE, SCALAR_TIME);
+	}
+}
+
+/* All other values but the empty string. */
+static void invert(struct key_spans *spans)
+{
+	struct key_spans equal = *spans;
+	struct slice from = first_of(SCALAR_NULL);
+
+	spans->n = 0;
+	for (size_t i = 0; i <= equal.n; i++) {
+		struct slice to =
+			i < equal.n ? equal.list[i].from : first_of(SCALAR_END);
+
+		if (*from.data < SCALAR_BLANK && *to.data >= SCALAR_BLANK) {
+			add(spans,
+			    (struct key_span){from, first_of(SCALAR_BLANK)});
+			from = slice_of(placeholders, sizeof(placeholders));
+		}
+		add(spans, (struct key_span){from, to});
+		if (i < equal.n)
+			from = equal.list[i].to;
+	}
+}
+
+/* The part of `all` on the operator's side of `bound`. */
+static void add_side(struct condition *c, struct key_span all,
+		     struct key_span bound)
+{
+	if (c->op == WHERE_LT || c->op == WHERE_LE)
+		all.to = c->op == WHERE_LT ? bound.from : bound.to;
+	else
+		all.from = c->op == WHERE_GT ? bound.to : bound.from;
+	add(&c->met, all);
+}
+
+static void make_range(struct condition *c, const struct meanings *m)
+{
+	const struct key_span numbers =
+		types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE);
+	const struct key_span times = types_from(SCALAR_TIME, SCALAR_TIME);
+	const struct key_span strings =
+		types_from(SCALAR_STRING, SCALAR_STRING);
+	bool is_number = m->number.from.len != 0;
+
+	if (is_number)
+		add_side(c, numbers, m->number);
+	else
+		add(&c->undecided, numbers);
+	if (c->is_time)
+		add_side(c, times, m->time);
+	else
+		add(&c->undecided, times);
+	if (is_number || c->type <= SCALAR_FIGURE) {
+		add(&c->undecided, types_from(SCALAR_FIGURE, SCALAR_STRING));
+		return;
+	}
+	/* Among words, a placeholder is a word. */
+	c->is_quoted = true;
+	add_side(c, strings,
+		 only(c, extend(c, strings.from, c->operand.data,
+				c->operand.len)));
+	add(&c->undecided, types_from(SCALAR_FIGURE, SCALAR_FIGURE));
+	add(&c->undecided,
+	    (struct key_span){slice_of(placeholders, sizeof(placeholders)),
+			      first_of(SCALAR_END)});
+}
+
+int condition_init(struct condition *c, const struct scope *s,
+		   struct slice written)
+{
+	struct meanings m;
+	struct where w;
+	int r = where_parse(written, &w);
+
+	*c = (struct condition){.written = written};
+	if (r == 0)
+		r = member_resolve(s, w.path, &c->path);
+	if (r != 0)
+		return r;
+	c->name = w.path;
+	c->op = w.op;
+	c->is_quoted = w.operand.quote != 0;
+	if (w.operand.text.len == 0 && (w.op == WHERE_EQ || w.op == WHERE_NE))
+		c->op = w.op == WHERE_EQ ? WHERE_MISSING : WHERE_EXISTS;
+	if (c->op < WHERE_EQ)
+		return 0;
+	if (buf_reserve(&c->keys,
+			KEYS_MAX * (w.operand.text.len + KEY_OVERHEAD)) == NULL)
+		return no_memory();
+	m = read_operand(c, w.operand);
+	if (c->op >= WHERE_LT)
+		make_range(c, &m);
+	else
+		make_equality(c, &m);
+	if (c->op == WHERE_NE)
+		invert(&c->met);
+	return 0;
+}
+
+void condition_release(struct condition *c)
+{
+	buf_release(&c->keys);
+}
+
+/* ---- values ---- */
+
+static inline bool span_has(struct key_span span, struct slice key)
+{
+	return *key.data >= *span.from.data && *key.data <= *span.to.data &&
+	       slice_cmp(key, span.from) >= 0 && slice_cmp(key, span.to) < 0;
+}
+
+static inline bool spans_have(const struct key_spans *spans, struct slice key)
+{
+	for (size_t i = 0; i < spans->n; i++)
+		if (span_has(spans->list[i], key))
+			return true;
+	return false;
+}
+
+/* As 1,200.00 and 1200 have, but not 12A and 12. */
+static bool has_same_digits(struct slice figure, struct slice number)
+{
+	size_t at = 0;
+
+	for (size_t i = 0; i < figure.len; i++) {
+		unsigned char c = (unsigned char)figure.data[i];
+
+		while (at < number.len &&
+		       !isdigit((unsigned char)number.data[at]))
+			at++;
+		if (isalpha(c) ||
+		    (isdigit(c) &&
+		     c != (at < number.len ? number.data[at++] : '0')))
+			return false;
+	}
+	return at == number.len;
+}
+
+static enum truth decide(const struct condition *c, struct slice key,
+			 struct slice json)
+{
+	bool is_string = *json.data == '"';
+	struct slice text = *key.data > SCALAR_TIME ? slice_from(key, 1)
+			    : is_string ? slice_of(json.data + 1, json.len - 2)
+					: json;
+	int order = slice_cmp(text, c->operand);
+
+	if (c->op < WHERE_LT) {
+		if (order != 0 && (c->is_time && notation_is_date(text)))
+			return TRUTH_UNKNOWN;
+		if (order != 0 && scalar_is_number(first_of(c->type)) &&
+		    has_same_digits(text, c->operand))
+			return TRUTH_UNKNOWN;
+		return (order == 0) == (c->op == WHERE_EQ) ? TRUTH_YES
+							   : TRUTH_NO;
+	}
+	if (c->operand.len != 0 && !(c->is_quoted && is_string) &&
+	    !notation_is_aligned(text, c->operand))
+		return TRUTH_UNKNOWN;
+	if (order == 0)
+		return c->op == WHERE_LE || c->op == WHERE_GE ? TRUTH_YES
+							      : TRUTH_NO;
+	return (order < 0) == (c->op <= WHERE_LE) ? TRUTH_YES : TRUTH_NO;
+}
+
+/* Whether a string fails an equality with a word by its first character. */
+static bool begins_otherwise(const struct condition *c, const char *json)
+{
+	return c->op == WHERE_EQ && c->type == SCALAR_STRING &&
+	       c->suspicion == SUSPECT_NOTHING && json[0] == '"' &&
+	       json[1] != *c->operand.data && json[1] != '\\';
+}
+
+static enum truth test_value(struct condition *c, struct slice json,
+			     struct buf *room)
+{
+	struct slice key;
+
+	c->has_member = true;
+	if (json.len == 2 && *json.data == '"')
+		return TRUTH_NO;
+	if (c->op < WHERE_EQ)
+		return TRUTH_YES;
+	if (json_is_container(json) || begins_otherwise(c, json.data))
+		return TRUTH_NO;
+	room->len = 0;
+	scalar_of_json(room, json);
+	if (buf_failed(room))
+		return TRUTH_NO;
+	key = buf_slice(room);
+	if (!condition_is_settled(c)) {
+		c->has_own |= span_has(c->own, key);
+		c->has_other |= span_has(c->other, key);
+	}
+	if (spans_have(&c->undecided, key))
+		return decide(c, key, json);
+	return spans_have(&c->met, key) ? TRUTH_YES : TRUTH_NO;
+}
+
+enum truth condition_test(struct condition *c, struct json_values *v,
+			  struct buf *room, struct slice *culprit)
+{
+	enum truth best = TRUTH_NO;
+
+	for (json_values_rewind(v); json_values_find(v, c->path);) {
+		enum truth truth = test_value(c, v->text, room);
+
+		if (truth == TRUTH_UNKNOWN)
+			*culprit = v->text;
+		best = MAX(best, truth);
+	}
+	return c->op == WHERE_MISSING ? (enum truth)(TRUTH_YES - best) : best;
+}
+
+/* ---- refusals ---- */
+
+int condition_refuse(const struct condition *c, struct slice key,
+		     struct slice culprit)
+{
+	char shown[3][KEY_TEXT_MAX];
+
+	return err_set(
+		KV_EDATA, "cannot decide '%s': '%s' has %s there; %s",
+		key_text(c->written, shown[0]), key_text(key, shown[1]),
+		key_text(culprit, shown[2]),
+		*culprit.data == '"' && (c->is_time ||
+					 scalar_is_number(first_of(c->type)))
+			? MEMBER_REMEDY ", or quote the value to compare "
+					"text"
+			: "write a plain number or an ISO 8601 date, or "
+			  "quote the value to compare text");
+}
+
+static int sees_span(const struct condition *c, const struct scope *s,
+		     struct key_span span, bool *seen)
+{
+	int r = *seen ? 0 : member_sees_span(s, c->path, span);
+
+	*seen |= r > 0;
+	return MIN(r, 0);
+}
+
+int condition_conclude(struct condition *c, const struct scope *s)
+{
+	char shown[KEY_TEXT_MAX];
+	int r = 0;
+
+	if (s->scan == NULL && !c->has_member) {
+		r = member_is_seen(s, c->path);
+		c->has_member = r > 0;
+	}
+	if (r < 0 || !c->has_member)
+		return r < 0 ? r : names_check(s, c->name);
+	r = 0;
+	if (s->scan == NULL && c->suspicion != SUSPECT_NOTHING)
+		r = sees_span(c, s, c->other, &c->has_other);
+	if (r == 0 && s->scan == NULL && c->has_other)
+		r = sees_span(c, s, c->own, &c->has_own);
+	if (r != 0 || !c->has_other ||
+	    c->has_own != (c->suspicion == SUSPECT_VERSION))
+		return r;
+	return err_set(
+		KV_EDATA, "cannot decide '%s': %s", key_text(c->written, shown),
+		c->suspicion == SUSPECT_VERSION
+			? "the member has that number with and without "
+			  "trailing "
+			  "zeros; quote the value to compare text, or use <= "
+			  "and >= for both"
+		: c->type == SCALAR_FIGURE
+			? "the member has plain numbers or ISO 8601 dates; "
+			  "write the value so, or quote it to compare text"
+			: "the member has that number only with other leading "
+			  "zeros; write the value so, or quote it to compare "
+			  "text");
+}

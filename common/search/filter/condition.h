@@ -1,0 +1,76 @@
+/*
+ * condition.h - what a condition means; kv-query(7) states the rules.
+ *
+ * A condition is a set of keys (text/scalar.h) that meet it, and a set that
+ * only the text of a value decides. The index finds both, so it gives the same
+ * answer as condition_test().
+ */
+#ifndef SEARCH_CONDITION_H
+#define SEARCH_CONDITION_H
+
+#include "search/filter/member.h"
+
+#define SPANS_MAX 8u
+
+struct key_spans {
+	size_t n;
+	struct key_span list[SPANS_MAX];
+};
+
+/* Ordered so that AND is the minimum, and OR the maximum. */
+enum truth { TRUTH_NO, TRUTH_UNKNOWN, TRUTH_YES };
+
+/* Equalities that no single value shows to be a mistake. */
+enum suspicion {
+	SUSPECT_NOTHING,
+	SUSPECT_NOTATION, /* week=9, if a week is 09 and none is 9 */
+	SUSPECT_VERSION,  /* v=1.1, if there are both 1.1 and 1.10 */
+};
+
+struct condition {
+	struct slice written;
+	enum where_op op;
+	struct where_word name;
+	uint64_t path;
+	struct slice operand; /* unescaped */
+	bool is_quoted, is_time;
+	int type; /* of the operand's key */
+	struct key_spans met, undecided;
+
+	/* The keys in another notation than the operand's, and in its own. */
+	enum suspicion suspicion;
+	struct key_span other, own;
+
+	/* What the values that the query may see have shown. */
+	bool has_member, has_other, has_own;
+
+	struct buf keys;
+};
+
+/* Errors as where_parse() and member_resolve(). Release it in any case. */
+MUST_CHECK int condition_init(struct condition *c, const struct scope *s,
+			      struct slice written);
+void condition_release(struct condition *c);
+
+/* With TRUTH_UNKNOWN, *culprit is the JSON text that cannot be compared. `room`
+ * is reused between calls, and must be checked for failure. */
+enum truth condition_test(struct condition *c, struct json_values *v,
+			  struct buf *room, struct slice *culprit);
+
+/* Whether further values cannot change condition_conclude(). */
+static inline bool condition_is_settled(const struct condition *c)
+{
+	return c->has_member &&
+	       (c->suspicion == SUSPECT_NOTHING ||
+		(c->suspicion == SUSPECT_NOTATION && c->has_own));
+}
+
+/* KV_EDATA, for TRUTH_UNKNOWN. */
+int condition_refuse(const struct condition *c, struct slice key,
+		     struct slice culprit);
+
+/* After all values, or with an index at any time. KV_EDATA: the member is
+ * misspelt, or the suspicion has come true. */
+MUST_CHECK int condition_conclude(struct condition *c, const struct scope *s);
+
+#endif

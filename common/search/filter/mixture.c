@@ -1,0 +1,101 @@
+/*
+ * mixture.c - see mixture.h.
+ */
+#include "search/filter/mixture.h"
+
+#include <sys/param.h>
+
+static struct slice text_of(const struct mixture_example *e)
+{
+	return slice_of(e->text, e->len);
+}
+
+static struct slice unquoted(struct slice json)
+{
+	return *json.data == '"' ? slice_of(json.data + 1, json.len - 2) : json;
+}
+
+void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
+		 uint64_t hit)
+{
+	int type = scalar_is_number(key) ? SCALAR_ZERO : *key.data;
+	struct mixture_example *e = &c->examples[type];
+
+	if (type == SCALAR_BLANK && key.len == 1)
+		type = SCALAR_NULL;
+	else if (c->counts[type] == 0) {
+		e->len = MIN(json.len, sizeof(e->text));
+		e->hit = hit;
+		memcpy(e->text, json.data, e->len);
+	}
+	c->counts[type]++;
+	if (type < SCALAR_ZERO || type == SCALAR_BLANK || c->is_unaligned)
+		return;
+	if (c->first == 0)
+		c->first = type;
+	c->is_unaligned =
+		type == SCALAR_STRING ||
+		!notation_is_aligned(unquoted(json),
+				     unquoted(text_of(&c->examples[c->first])));
+}
+
+static bool has_terms(const struct scope *s, uint64_t path, char first,
+		      char last)
+{
+	/* The key of the empty string is SCALAR_BLANK alone. */
+	const char from[] = {first, '\0'}, to = (char)(last + 1);
+	struct value_range range;
+
+	for (unsigned i = 0; i < s->nparts; i++) {
+		values_open(&range, s->parts[i], path,
+			    slice_of(from, first == SCALAR_BLANK ? 2 : 1),
+			    slice_of(&to, 1));
+		if (values_remain(&range))
+			return true;
+	}
+	return false;
+}
+
+bool mixture_is_pure(const struct scope *s, uint64_t path)
+{
+	bool numbers = has_terms(s, path, SCALAR_NEGATIVE, SCALAR_POSITIVE);
+	bool times = has_terms(s, path, SCALAR_TIME, SCALAR_TIME);
+
+	if (has_terms(s, path, SCALAR_FIGURE, SCALAR_FIGURE))
+		return false;
+	if (has_terms(s, path, SCALAR_STRING, SCALAR_STRING))
+		return !numbers && !times &&
+		       !has_terms(s, path, SCALAR_BLANK, SCALAR_BLANK);
+	return !numbers || !times;
+}
+
+int mixture_judge(const struct value_mixture *c, const struct scope *s,
+		  struct where_word name)
+{
+	uint64_t numbers = c->counts[SCALAR_ZERO];
+	uint64_t times = c->counts[SCALAR_TIME];
+	uint64_t figures = c->counts[SCALAR_FIGURE];
+	uint64_t words = c->counts[SCALAR_STRING];
+	int odd = numbers < times ? SCALAR_ZERO : SCALAR_TIME;
+	char shown[3][KEY_TEXT_MAX];
+
+	if (figures + words == 0 && (numbers == 0 || times == 0))
+		return 0;
+	/* Among names, 1984 and None are names. */
+	if (words > numbers + times + figures)
+		return numbers + times + figures + c->counts[SCALAR_BLANK] != 0
+			       ? MIXTURE_AS_TEXT
+			       : 0;
+	if (!c->is_unaligned)
+		return numbers + times != 0 ? MIXTURE_AS_TEXT : 0;
+	if (figures + words != 0)
+		odd = words != 0 ? SCALAR_STRING : SCALAR_FIGURE;
+	key_text(name.text, shown[0]);
+	return err_set(
+		KV_EDATA,
+		"cannot sort by '%s': '%s' has %s there, which has no "
+		"certain place in the order; " MEMBER_REMEDY
+		", or sort by 'text(%s)'",
+		shown[0], key_text(hit_key(s, c->examples[odd].hit), shown[1]),
+		key_text(text_of(&c->examples[odd]), shown[2]), shown[0]);
+}

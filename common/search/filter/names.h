@@ -1,0 +1,22 @@
+/*
+ * names.h - refusals of members that no value has.
+ *
+ * The index knows paths only by their hashes, so other names are taken from the
+ * first values that the query may see.
+ */
+#ifndef SEARCH_NAMES_H
+#define SEARCH_NAMES_H
+
+#include "search/filter/member.h"
+
+/* For a member that no value has: KV_EDATA if it looks like a typo of another,
+ * unless it is quoted. */
+MUST_CHECK int names_check(const struct scope *s, struct where_word name);
+/* KV_EDATA in any case, with a similar name if there is one. */
+MUST_CHECK int names_refuse(const struct scope *s, struct where_word name);
+
+/* For a member at which no match has a scalar: KV_EDATA if no value has. */
+MUST_CHECK int names_require(const struct scope *s, struct where_word name,
+			     uint64_t path);
+
+#endif
