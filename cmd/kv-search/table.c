@@ -10,6 +10,7 @@
 #include "search/text/scalar.h"
 
 #include <stdlib.h>
+#include <utf8proc.h>
 
 /* Up to the first comma outside quotes. Only a whole name can be quoted. */
 static size_t path_length(const char *list)
@@ -108,18 +109,26 @@ static void put_text(struct table *t, const char *name, struct slice text)
 		put_cell(t, text, false);
 }
 
-/* Without the white space between tokens, so that it fits on a line. */
+/* Without the white space between tokens, so that it fits on a line. A byte
+ * that is not UTF-8 becomes U+FFFD. */
 static void append_compact(struct buf *out, struct slice json)
 {
 	bool in_string = false, escaped = false;
 
 	for (size_t i = 0; i < json.len; i++) {
 		unsigned char c = (unsigned char)json.data[i];
+		utf8proc_ssize_t n =
+			c < 0x80 ? 1
+				 : utf8proc_iterate(
+					   (const uint8_t *)json.data + i,
+					   (utf8proc_ssize_t)(json.len - i),
+					   &(utf8proc_int32_t){0});
 
-		if (in_string && c < ' ')
-			buf_printf(out, "\\u%04x", c);
+		if (n <= 0 || (in_string && c < ' '))
+			buf_printf(out, "\\u%04x", n > 0 ? c : 0xfffdu);
 		else if (in_string || c > ' ')
-			buf_append_char(out, (char)c);
+			buf_append(out, json.data + i, (size_t)n);
+		i += n > 1 ? (size_t)n - 1 : 0;
 		in_string ^= c == '"' && !escaped;
 		escaped = c == '\\' && !escaped;
 	}

@@ -595,7 +595,9 @@ static int set_bulk(const struct job *job, struct out *out)
 
 	if (o.input.redis != NULL)
 		o.input.format = INPUT_REDIS;
-	o.input.force = job->force;
+	/* An empty prefix needs it, which must not turn the checks off. */
+	o.input.force =
+		job->force && (job->replace == NULL || job->replace[0] != '\0');
 	o.input.has_ttl = job->write.ttl_ms != 0;
 	o.input.redis_keys = &keys;
 	o.input.timeout_ms = open_timeout_ms(&job->where);

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# --header, --key @row and --encoding warn of input that they may misread.
+# --header, --key @row and --encoding refuse input that they may misread.
 
 setup() {
 	load helper
@@ -21,35 +21,40 @@ warns() {
 	assert_line -n 0 --partial -- "$1"
 }
 
-@test "--header drops padding only if most rows have it" {
+refuses() {
+	run -65 import "${@:2}" --replace '' -f
+	assert_output --partial -- "$1"
+}
+
+@test "--header drops padding only if the first or most rows have it" {
 	warns dropped '1, York, "a, b"\n2,, c\n3, Hull, d\n' --header id,city,note
 	assert_equal "${#lines[@]}" 1
-	assert_equal "$(first)" '{"id":"1","city":"York","note":"a, b"}'
-	warns stored '1, York\n2,Hull\n' --header id,city
-	assert_equal "$(first)" '{"id":"1","city":" York"}'
+	assert_equal "$(first)" '{"id":1,"city":"York","note":"a, b"}'
+	warns dropped '1, York\n2,Hull\n' --header id,city
+	assert_equal "$(first)" '{"id":1,"city":"York"}'
 	silent '1,York \n2, Hull\n' --header id,city
-	assert_equal "$(first)" '{"id":"1","city":"York "}'
+	assert_equal "$(first)" '{"id":1,"city":"York "}'
 }
 
 @test "--header keeps indentation between tabs" {
 	silent '1\t  web: \n2\t    image\n' --header n,text
-	assert_equal "$(first)" '{"n":"1","text":"  web: "}'
+	assert_equal "$(first)" '{"n":1,"text":"  web: "}'
 	silent '1\t a\n2\tb\n3\tc\n' --header n,text
-	assert_equal "$(first)" '{"n":"1","text":" a"}'
+	assert_equal "$(first)" '{"n":1,"text":" a"}'
 	silent '1\t  "a": 1\n' --header n,text --no-quotes
-	assert_equal "$(first)" '{"n":"1","text":"  \"a\": 1"}'
+	assert_equal "$(first)" '{"n":1,"text":"  \"a\": 1"}'
 }
 
 @test "indented rows may have quoted cells and blank columns" {
 	silent '1\t "a\tb" \t \n2\t c\n' --header n,text
-	assert_equal "$(first)" '{"n":"1","text":"a\tb"}'
+	assert_equal "$(first)" '{"n":1,"text":"a\tb"}'
 	silent '1\t \t a\n' --header n,,text
-	assert_equal "$(first)" '{"n":"1","text":" a"}'
+	assert_equal "$(first)" '{"n":1,"text":" a"}'
 }
 
 @test "a file's own header shows padding between tabs" {
 	silent 'n\t text\n1\t a\n'
-	assert_equal "$(first)" '{"n":"1","text":"a"}'
+	assert_equal "$(first)" '{"n":1,"text":"a"}'
 }
 
 @test "spaces and tabs after a closing quote are dropped" {
@@ -64,9 +69,9 @@ warns() {
 
 @test "a tab after a closing quote does not mislead the choice of a layout" {
 	silent '"day"\t,"sum"\t\r\n"Mon"\t,"3,600.00"\t\r\n'
-	assert_equal "$(first)" '{"day":"Mon","sum":"3,600.00"}'
+	assert_equal "$(first)" '{"day":"Mon","sum":3600.00}'
 	silent 'Mon;"3,6"\t;HKD\nTue;"1,2"\t;HKD\n' --header day,sum,unit
-	assert_equal "$(first)" '{"day":"Mon","sum":"3,6","unit":"HKD"}'
+	assert_equal "$(first)" '{"day":"Mon","sum":3.6,"unit":"HKD"}'
 	printf 'a,"1"\t\n' | kv-set --bulk --format csv
 	printf '"b"\t,2\n' | kv-set --bulk --format csv
 	assert_equal "$(kv-get a)" 1
@@ -85,23 +90,24 @@ warns() {
 	done
 }
 
-@test "--header reports the file's own header, and stores it" {
-	warns '--skip-lines 1' 'No,Who\n1,Ada\n2,Bo\n' --header id,name --numbers
+@test "--header refuses the file's own header" {
+	refuses '--skip-lines 1' 'No,Who\n1,Ada\n2,Bo\n' --header id,name
+	silent 'No,Who\n1,Ada\n' --header id,name --skip-lines 0
 	assert_equal "$(first)" '{"id":"No","name":"Who"}'
-	warns '--skip-lines 1' 'Name,Town\nAda,York\n' --header who,town
-	warns '--skip-lines 3' 'Staff,\n\nNo,Who\n1,Ada\n2,Bo\n' --header id,name
+	refuses '--skip-lines 1' 'Name,Town\nAda,York\n' --header who,town
+	refuses '--skip-lines 3' 'Staff,\n\nNo,Who\n1,Ada\n2,Bo\n' --header id,name
 	silent 'No,Who\n1,Ada\n' --header id,name --skip-lines 1
 	silent 'No,Who\n1,Ada\n' --header id,name --skip-row No
-	warns '--skip-lines 1' 'Staff,\n1,Ada\n2,Bo\n' --header id,name
+	refuses '--skip-lines 1' 'Staff,\n1,Ada\n2,Bo\n' --header id,name
 	silent '1\n2,Ada\n3,Bo\n' --header id,name --ragged
 	silent 'Ada,N/A\nBo,5\n' --header name,n
 	silent '1,unknown\n2,5\n' --header id,n
 }
 
-@test "a delimiter that is not detected is reported" {
-	warns "--delimiter '|'" 'id|city\n1|York\n'
-	warns "--delimiter '|'" '1|York\n2|Hull, UK\n' --header id,city --ragged
-	warns --delimiter '1:York\n2:Hull\n' --header id,city --ragged
+@test "a bar is a delimiter if every row has one" {
+	silent '1|York\n2|Hull, UK\n' --header id,city --ragged
+	assert_equal "$(first)" '{"id":1,"city":"York"}'
+	refuses --delimiter '1:York\n2:Hull\n' --header id,city --ragged
 	silent 'id|city\n1|York\n' --delimiter '|'
 	silent 'tags\na|b\n'
 	silent 'a|b\n' --header tags
@@ -110,15 +116,15 @@ warns() {
 }
 
 @test "a date is a column name, except above dates" {
-	warns --header 'Ada,2026-01-03\nBo,2026-01-04\n'
-	warns --header 'Ada,12/31/2026\nBo,1/4/2026\n'
+	refuses --header 'Ada,2026-01-03\nBo,2026-01-04\n'
+	refuses --header 'Ada,12/31/2026\nBo,1/4/2026\n'
 	silent 'city,2026-01-03,2026-01-04\nYork,4,0\n'
 }
 
 @test "a year is a column name, but no other number is" {
 	silent 'city,1999,2026\nYork,4,0\n'
 	for row in '2026;York' 'York;26' 'York;3000' 'York;1.25' 'York;12.25' 'York;1,5'; do
-		warns 'looks like a record' "$row\nHull;4\n"
+		refuses 'looks like a record' "$row\nHull;4\n"
 	done
 }
 
@@ -134,13 +140,12 @@ warns() {
 }
 
 @test "a row as wide as the header is no title" {
-	run -0 kv-set --bulk --format csv --key id --numbers <<<$'Staff,2026\nid,n\n1,2'
-	assert_output --partial 'may be records'
-	refute_output --partial title
+	run -65 kv-set --bulk --format csv --key id <<<$'Staff,2026\nid,n\n1,2'
+	assert_output --regexp 'may be a record.*--skip-lines 1'
 }
 
-@test "a record that matches a numeric --key is reported" {
-	run -0 kv-set --bulk --format csv --key 1 <<<$'1,York\n2,Hull'
+@test "a record that matches a numeric --key is refused" {
+	run -65 kv-set --bulk --format csv --key 1 <<<$'1,York\n2,Hull'
 	assert_output --partial 'looks like a record'
 	for header in 1,2,id 1,2,0 ,1,0 city,n,2026; do
 		run -0 kv-set --bulk --format csv --key ${header##*,} <<<"$header"$'\n2,Hull,3'
@@ -153,77 +158,34 @@ warns() {
 	warns "title 'Staff'" '\nStaff\nid,n,m\n1,2,3\n4,5,6\n'
 }
 
-@test "a JSON object that wraps the records is reported" {
+@test "a JSON object that wraps the records is refused" {
 	format=json
-	warns 'one record' '{"items": [\n {"n": 1}, {"n": 2}]}'
+	refuses 'one record' '{"items": [\n {"n": 1}, {"n": 2}]}'
 	silent '[{"items":[{"n":1}]}]'
 	silent '{"items":[{"n":1}]}\n{"items":[{"n":2}]}'
 	silent '{"tags":["a"]}'
 }
 
-@test "overwriting the rows of another file is reported" {
+@test "overwriting the rows of another file is refused" {
 	import 'n\n1\n2\n3\n'
 	run -0 import 'n\n1\n2\n3\n4\n'
 	assert_output ''
-	run -0 import 'n\n1\n5\n'
+	run -65 import 'n\n1\n5\n'
 	assert_output --regexp '0000000002.*--prefix.*--replace'
-	format=json run -0 import '{"n":6}'
-	assert_output --partial overwriting
+	format=json run -65 import '{"n":6}'
+	assert_output --partial --replace
 	silent 'n\n7\n'
 }
 
-@test "a long file is loaded again with --type without a warning" {
-	rows="n,code\n$(seq 10010 | sed 's/.*/&,&/')\n"
-	import "$rows" --numbers
-	run -0 import "$rows" --numbers --type code=text
-	assert_output ''
-	assert_equal "$(kv-get -c)" 10010
-}
-
-@test "loading a file again with --type overwrites no other file" {
-	january='day,payee,sum\n1/2/2026,"Rent, flat",1.200\n1/3/2026,Tram,\n'
-	import "$january" --numbers
-	run -0 import "$january" --numbers --type day=mdy --type sum=decimal-comma
-	assert_output ''
-	run -0 import 'day,payee,sum\n2/2/2026,Bakery,3\n' --numbers --type day=mdy --type sum=decimal-comma
-	assert_output --partial 'earlier import'
-	run -0 import 'day,payee,sum\n2/2/2026,Baker,3\n' --numbers --type day=mdy --type sum=decimal-comma
-	assert_output --partial 'earlier import'
-	run -0 import 'day\n3/2/2026\n' --numbers --type day=mdy
-	assert_output --partial 'earlier import'
-}
-
-@test "other amounts in a typed column, or a shorter number in another, are reported" {
-	import 'n,sum\n120,"3,5"\n' --numbers --type sum=decimal-comma
-	for row in '120,"4,5"' '12,"4,5"' '12,"-4,5"' '12,"-5,4"' '12,"-50,4"'; do
-		run -0 import "n,sum\n$row\n" --numbers --type sum=decimal-comma
-		assert_output --partial 'earlier import'
-	done
-}
-
-@test "types can be added one import at a time" {
-	sheet='day,sum,code\n1/2/2026,"1,200",1.10\n1/3/2026,"2,300",1.9\n'
-	import "$sheet" --numbers
-	import "$sheet" --numbers --type sum=decimal-comma 2>said
-	import "$sheet" --numbers --type sum=decimal-comma --type code=text 2>>said
-	import "$sheet" --numbers --type sum=decimal-comma --type code=text --type day=dmy 2>>said
-	run ! grep 'earlier import' said
-}
-
-@test "one column in common does not make it the same file" {
-	import 'account,day,payee\nGiro,1/2/2026,Tram\n' --numbers --type day=mdy
-	run -0 import 'account,day,payee\nGiro,2/2/2026,Bakery\n' --numbers --type day=mdy
-	assert_output --partial 'earlier import'
-}
-
-@test "a user who may not read such rows can still import" {
+@test "a user who may not read such rows needs --force" {
 	unset KV_DIR
 	umask 077
 	head -c 32 /dev/urandom | base64 >token
 	echo "writer $(kv-serve --hash-token <token) w:0" >users
 	start_server --users users
-	KV_TOKEN_FILE=token KV_ADDR=127.0.0.1:$port import 'n\n1\n'
-	assert_equal "$(first)" '{"n":"1"}'
+	KV_TOKEN_FILE=token KV_ADDR=127.0.0.1:$port run -77 import 'n\n1\n'
+	KV_TOKEN_FILE=token KV_ADDR=127.0.0.1:$port import 'n\n1\n' --force
+	assert_equal "$(first)" '{"n":1}'
 }
 
 @test "nothing is sent to a server that does not answer the check for such rows" {
@@ -235,20 +197,11 @@ warns() {
 	run -1 first
 }
 
-@test "an --encoding that does not fit is reported, and still applies" {
-	warns 'leave out --encoding' 'city\nZürich\n' --encoding windows-1252
+@test "an --encoding applies as stated" {
+	silent 'city\nZürich\n' --encoding windows-1252
 	assert_equal "$(first)" '{"city":"ZÃ¼rich"}'
-	format=json warns 'leave out --encoding' '{"fee":"€"}' --encoding latin1
-	warns windows-1252 'text\nZ\xfcrich\n\x8012\n' --encoding latin1
-	run -0 kv-set --bulk --encoding latin1 <<<$'city\tZürich'
-	assert_output --partial 'leave out --encoding'
-	silent 'text\nCAF\xc9\x94\n\xa312\n' --encoding windows-1252
-	silent 'city\nZürich\n' --encoding utf-8
 	silent 'city\n\e\x24BEl5~\e(B\n' --encoding iso-2022-jp
 	assert_equal "$(first)" '{"city":"東京"}'
-	# The sample of 4 KiB ends inside a character, or has no ASCII to end at.
-	warns 'leave out --encoding' "text\n$(printf '€ each%.0s' {1..400})\n" --encoding latin1
-	silent "text\n$(printf '\\xfc%.0s' {1..2100})\n" --encoding latin1
 	silent '\xef\xbb\xbfcity\nZürich\n' --encoding latin1
 }
 
@@ -300,7 +253,7 @@ warns() {
 }
 
 @test "a second header is recognised in any case" {
-	warns 'another order' 'id,a,b\n1,x,y\nID, B,A\n'
+	refuses 'another order' 'id,a,b\n1,x,y\nID, B,A\n'
 }
 
 # megabytes N - records of 1 MiB each, followed by an invalid one.
@@ -353,8 +306,8 @@ megabytes() {
 
 @test "a first column without a name is stored where it has a value" {
 	silent ',a\n,1\nx,2\n'
-	assert_equal "$(first)" '{"a":"1"}'
-	assert_equal "$(kv-get 0000000002)" '{"":"x","a":"2"}'
+	assert_equal "$(first)" '{"a":1}'
+	assert_equal "$(kv-get 0000000002)" '{"":"x","a":2}'
 }
 
 @test "rows that are longer than the sample of the layout are stored whole" {
@@ -371,13 +324,13 @@ megabytes() {
 }
 
 @test "the error for an unknown column lists only the start of a wide header" {
-	run -65 import "$(seq -s , -f 'c%g' 500)\n$(seq -s , 500)\n" --numbers --type nope=text
+	run -65 import "$(seq -s , -f 'c%g' 500)\n$(seq -s , 500)\n" --type nope=text
 	assert_output --regexp "no column 'nope', only 'c1', 'c2', .*'$"
 	refute_output --partial c500
 }
 
-@test "a short value that is no row is reported as overwritten" {
+@test "a short value that is no row is not overwritten" {
 	kv-set 0000000001 x
-	run -0 import 'n\n7\n' --numbers --type n=text
-	assert_output --partial 'earlier import'
+	run -65 import 'n\n7\n' --type n=text
+	assert_equal "$(first)" x
 }

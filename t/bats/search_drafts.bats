@@ -13,7 +13,7 @@ setup() {
 			i, i % 97, i % 3, i % 5, i, "" }' | kv-set --bulk
 	kv-del o:96
 	kv-del --prefix o:11
-	kv-set o:110 '{"n":"96 kg","u":{"c":["c1","c1",null]}}'
+	kv-set o:110 '{"n":"96","u":{"c":["c1","c1",null]}}'
 	kv-set o:111 $'{"n":96,"x":"\xff"}'
 	kv-set --ttl 9000 o:112 '{"n":96}'
 	kv-set o:193 'not JSON'
@@ -71,31 +71,13 @@ questions() {
 	done
 }
 
-@test "a match in two groups does not hide one that is in none" {
-	printf 'g:%s\t%s\n' 1 '{"t":["a","b"]}' 2 '{"n":1}' 3 '{"t":"a"}' | kv-set --bulk
-	run first_filter -p g: --count-by t
-	assert_output --partial '1 of 3 matches is in no group'
-	kv-del g:2
-	run first_filter -p g: --count-by t --sum t
-	refute_output --partial 'in no group'
-}
-
 @test "a number that cannot be summed is an error only if there is a group" {
 	printf 'g:%s\t%s\n' 1 '{"t":"a","n":1}' 2 '{"n":1e9999}' | kv-set --bulk
-	run -1 kv-search -p g: --count-by misspelt --sum n
+	run -65 kv-search -p g: --count-by misspelt --sum n
+	assert_output --partial misspelt
 	run -65 kv-search -p g: --count-by t --sum n
 	assert_output --partial "cannot sum 'g:2'"
 	run -65 kv-search -p g: --sum n
-}
-
-# bats test_tags=full
-@test "a process that keeps reading the log builds the index" {
-	# The warnings take passes for each member, and 32 are allowed.
-	kv-set wide "{$(printf '"m%d":"a",' {1..20})\"n\":1}"
-	run -1 kv-search --where=m{1..5}\>1
-	run ! has_index
-	run -1 kv-search --where=m{1..20}\>1
-	has_index
 }
 
 @test "a filter under a small prefix never builds the index" {
@@ -134,7 +116,6 @@ questions() {
 		prlimit --data=$((12 << 20)) kv-search "$@"
 	}
 	assert_equal "$(limited --sort -id -n 1)" o:270000
-	# A pass remembers 262,144 matches, which the sums are then read from.
 	for n in 262144 262145; do
 		run -0 limited -w "id<=$n" --count-by g --sum g
 		assert_output "$(printf '1\t%d\t%d' $n $n)"

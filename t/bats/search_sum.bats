@@ -21,7 +21,7 @@ resp_search() { redis-cli -p "$port" kv.search "$@" | paste -sd ' '; }
 check_json() {
 	run json '"sum":"total"'
 	assert_output '{"ok":true,"total":4,"results":[{"count":4,"sum":7.3,"summed":3,"skipped":1}]}'
-	run json '"sum":"total","count_by":"city","offset":1,"limit":1'
+	run json '"sum":"total","count_by":"city","offset":2,"limit":1'
 	assert_output --partial '[{"value":"","count":1,"sum":0,"summed":0,"skipped":1}]'
 	run json '"where":[["tags.\"a.b\"=paid","city=York"],"total>0"],"sort":"city,-total"'
 	assert_output --partial '[{"key":"{x}2","score":0},{"key":"{x}1","score":0}]'
@@ -63,7 +63,7 @@ check_json() {
 	assert_output --partial "'{x}3' is damaged"
 	run resp_search '*' "${ours[@]}" sum total skipdamaged
 	assert_output --partial ' 0.3 2 1'
-	assert_equal "$(resp_search '*' "${ours[@]}" sortby city,-total skipdamaged)" '{x}4 {x}2 {x}1'
+	assert_equal "$(resp_search '*' "${ours[@]}" sortby city,-total skipdamaged)" '{x}2 {x}1 {x}4'
 }
 
 # bats test_tags=full

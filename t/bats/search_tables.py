@@ -1,4 +1,4 @@
-"""Loads seeded sheets with kv-set --numbers, and compares the answers of
+"""Loads seeded sheets with kv-set, and compares the answers of
 kv-search with SQLite's. All queries are sound, so a warning is a failure.
 
 usage: search_tables.py FIRST_SEED LAST_SEED [CLIENT_OPTION...]
@@ -42,7 +42,7 @@ def load(rng, prefix, delimiter, separators):
         db.execute("INSERT INTO t VALUES (?,?,?,?,?)", [*row, cents])
         writer.writerow([*row, cell.translate(str.maketrans(separators))])
     done = run("kv-set", "--bulk", "--format", "csv", "--key", "id",
-               "--numbers", text=sheet.getvalue())
+               text=sheet.getvalue())
     assert done.returncode == 0, done
     return db
 
@@ -71,20 +71,16 @@ def parse(name, cell):
     return Decimal(cell) * scale if cell else None
 
 
-def compare(db, sql, args, ungrouped=0):
+def compare(db, sql, args, arrange=list):
     done = run("kv-search", "--csv", *args)
     header, *rows = csv.reader(io.StringIO(done.stdout))
     got = [tuple(map(parse, header, row)) for row in rows]
     cursor = db.execute(sql)
     expected = cursor.fetchall()
     assert header == [column[0] for column in cursor.description], done
-    assert got == expected, (args, sql, got, expected)
+    assert arrange(got) == arrange(expected), (args, sql, got, expected)
     assert done.returncode == (0 if rows else 1), done
-    # The codes are text with digits, of several shapes.
-    warnings = [line for line in done.stderr.splitlines()
-                if "'code'" not in line and "compared as text" not in line]
-    assert len(warnings) == (ungrouped != 0), done
-    assert all(f"--count-by: {ungrouped} of" in w for w in warnings), done
+    assert not done.stderr, done
 
 
 def ask(rng, db, prefix):
@@ -93,7 +89,8 @@ def ask(rng, db, prefix):
     options, order = [], ""
     for name in rng.sample(COLUMNS[1:], rng.randint(1, 3)):
         sign, direction = rng.choice([("", "ASC"), ("-", "DESC")])
-        options += ["--then" if options else "--sort", sign + name]
+        path = "text(code)" if name == "code" else name
+        options += ["--then" if options else "--sort", sign + path]
         order += f"{name} {direction} NULLS LAST, "
     columns = ",".join(rng.sample(COLUMNS, rng.randint(1, 5)))
     limit, offset = rng.choice([1, 10, 1000]), rng.choice([0, 7])
@@ -104,11 +101,10 @@ def ask(rng, db, prefix):
     total = "coalesce(sum(total), 0) AS sum"
     compare(db, f"SELECT {total} {source}", [*args, "--sum", "total"])
     by = rng.choice(COLUMNS[1:4])
-    ungrouped, = db.execute(
-        f"SELECT count(*) {source} AND {by} IS NULL").fetchone()
     compare(db, f"SELECT {by}, count(*) AS count, {total} {source} "
             f"AND {by} NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1",
-            [*args, "--count-by", by, "--sum", "total"], ungrouped)
+            [*args, "--count-by", by, "--sum", "total"],
+            sorted if by == "code" else list)
 
 
 def main():

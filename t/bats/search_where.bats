@@ -106,7 +106,7 @@ END
 	assert_output --partial "no value meets 'city=Hull'; the most frequent there is \"York\""
 	run -0 script -qec 'kv-search -d s "total>120"' /dev/null
 	assert_output --partial 'to compare, use --where'
-	run -0 script -qec 'kv-search -d s --field total ">120"' /dev/null
+	run -2 script -qec 'kv-search -d s --field total ">120"' /dev/null
 	assert_output --partial 'to compare, use --where'
 	run -1 kv-search -d s -w city=Hull
 	assert_output ''
@@ -124,7 +124,7 @@ END
 
 @test "values with a long common prefix sort in both directions" {
 	for n in 20 300; do
-		seq $n | awk '{ printf "%d\t2026-01-01T00:%s%03d\n", $1,
+		seq $n | awk '{ printf "%d\tday 2026-01-01T00:%s%03d\n", $1,
 			$1 % 2 ? "" : "00:00.", $1 * 37 % 307 }' >days
 		sed 's/\t\(.*\)/\t{"day":"\1"}/' days | kv-set -d "s$n" --bulk
 		kv-search -d "s$n" -w day --sort day -n $n | cmp - <(sort -k 2 days | cut -f 1)
@@ -132,10 +132,9 @@ END
 	done
 }
 
-@test "CSV imported with --numbers compares and sorts" {
-	printf 'id,age\n007,36\nb,9.50\nc,100\nd,\ne,1 \nf,2026-01\n' >people.csv
-	kv-set -d s --bulk --format csv --key id --numbers people.csv
+@test "CSV compares and sorts, and --numbers is still accepted" {
+	printf 'id,age\n007,36\nb,9.50\nc,100\nd,\ne,1 \n' >people.csv
+	kv-set -d s --bulk --key id --numbers people.csv
 	assert_equal "$(kv-get -d s 007)" '{"id":"007","age":36}'
-	assert_equal "$(kv-search -d s -w 'age>0' --sort age | xargs)" 'b 007 c'
-	run -2 kv-set -d s --bulk --format csv --numbers people.csv
+	assert_equal "$(kv-search -d s -w 'age>0' --sort age | xargs)" 'e b 007 c'
 }

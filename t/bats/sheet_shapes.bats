@@ -13,8 +13,8 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 @test "--key @row keeps every row, in input order, also in chunks" {
 	echo city,n >in.csv
 	seq -f York,%g 120 >>in.csv
-	run -0 import --key city in.csv
-	assert_output --regexp '119 .*@row'
+	run -65 import --key city in.csv
+	assert_output --regexp 'line 3 .*@row'
 	kv-set --bulk --format csv --key @row --value n --chunk 7 -p c: in.csv
 	seq -f '{"n":%g}' 120 | kv-set --bulk --format json --key @row --value n -p j:
 	for prefix in c: j:; do
@@ -46,7 +46,7 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	printf '1;Z\xfcrich \x80;5\n2;York\n' >in.csv
 	run -65 import --key id <<<'1,York,5'
 	assert_output --partial --header
-	set -- --key id --numbers --header id,city,n in.csv
+	set -- --key id --header id,city,n in.csv
 	run -65 import "$@"
 	assert_output --partial --encoding
 	run -65 import --encoding windows-1252 "$@"
@@ -62,9 +62,9 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 @test "a large sheet is decoded in both passes, from a file or a pipe" {
 	echo id,city >in.csv
 	seq -f $'%.0f,Z\xfcrich an der Limmat und am See' 120000 >>in.csv
-	import --key id --numbers --encoding latin1 in.csv
+	import --key id --encoding latin1 in.csv
 	kv-get -p '' >file
-	import --key id --numbers --encoding latin1 < <(cat in.csv)
+	import --key id --encoding latin1 < <(cat in.csv)
 	kv-get -p '' | cmp - file
 	assert_equal "$(grep -c '"Zürich an' file)" 120000
 }
@@ -72,11 +72,11 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 @test "repeated names get a suffix that no other column has" {
 	run -0 import --key id <<<$'id,x,x,x_2\n1,a,b,c'
 	assert_output --partial 'repeated names'
-	assert_equal "$(kv-get 1)" '{"id":"1","x":"a","x_2_2":"b","x_2":"c"}'
+	assert_equal "$(kv-get 1)" '{"id":1,"x":"a","x_2_2":"b","x_2":"c"}'
 }
 
-@test "a second header in another order is reported" {
-	run -0 import --key id <<<$'id,a,b\n1,x,y\nid,b,a\n2,y,x'
+@test "a second header in another order is refused" {
+	run -65 import --key id <<<$'id,a,b\n1,x,y\nid,b,a\n2,y,x'
 	assert_output --regexp 'line 3 .*another order'
 }
 
@@ -84,7 +84,7 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	printf '%s\n' id,closed 1,2019-05-01 2, 3,NULL 4,2021-01-01 >in.csv
 	import --key id in.csv
 	assert_equal "$(kv-search -w 'closed<2020-01-01')" 1
-	import --key id --numbers in.csv
+	import --key id in.csv
 	assert_equal "$(kv-search -w 'closed<2020-01-01')" 1
 	assert_equal "$(kv-search -w 'closed>2020-01-01')" 4
 	assert_equal "$(kv-search -w '!closed')" $'2\n3'
@@ -95,13 +95,10 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	assert_output 1
 }
 
-@test "a range of numerals that matches empty cells warns, with working advice" {
+@test "a range matches no empty cell" {
 	printf '%s\n' id,a,b,c 1,2019-05-01,08:30,2019.05.01 2,,, | import --key id
-	for condition in 'a<"2020"' 'b<09:00' 'c<=2020.01.01'; do
-		advice="\"${condition:0:1}\">\"\""
+	for condition in 'a<"2020"' 'b<09:00' 'c<=2020-01-01'; do
 		run -0 kv-search -w "$condition"
-		assert_output --partial "with --where '$advice'"
-		run -0 kv-search -w "$condition" -w "$advice"
 		assert_output 1
 	done
 }
@@ -112,7 +109,7 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	run -65 import --key @row <<<$'name;price,EUR\ntea;1,50'
 	assert_output --partial --delimiter
 	import --key name --header name,price <<<'tea;"1,50"'
-	assert_equal "$(kv-get tea)" '{"name":"tea","price":"1,50"}'
+	assert_equal "$(kv-get tea)" '{"name":"tea","price":1.50}'
 	import --key name --header name,price <<<'tea,"1;50"'
 	assert_equal "$(kv-get tea)" '{"name":"tea","price":"1;50"}'
 }
@@ -122,23 +119,4 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	run -65 import --key @row in.csv
 	import --key @row --ragged --value name in.csv
 	assert_equal "$(kv-get -p '' | cut -f2)" $'tea\nmilk\nrye'
-}
-
-@test "subtotals and lists are reported, but not a title with that word" {
-	printf '%s\n' id,n a,10 b,25 'North total,35' c,7 d,8 'South total,15' >in.csv
-	run -0 import --key id --numbers in.csv
-	assert_output --partial "--skip-row 'North total' --skip-row 'South total'"
-	run -0 import --key id --numbers <<<$'id,n\nAlien,117\nTotal Recall,113\nUp,96'
-	assert_output ''
-	run -0 import --key id --numbers <<<$'id,rooms\na,101\nb,"203,204,205"'
-	assert_output --partial 'may be a list'
-}
-
-@test "a sheet gets a few warnings, and --check-only lists all" {
-	seq -s, -f c%g 30 >in.csv
-	seq -s, -f %g%% 30 >>in.csv
-	run -0 import --key @row --numbers in.csv
-	assert_line --index 1 --partial '29 more warnings'
-	run -0 import --key @row --numbers --check-only in.csv
-	assert_equal "$(grep -c 'without its unit' <<<"$output")" 30
 }

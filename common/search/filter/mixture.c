@@ -29,14 +29,20 @@ void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 		memcpy(e->text, json.data, e->len);
 	}
 	c->counts[type]++;
+	c->has_code |= type == SCALAR_ZERO && json.len > 3 &&
+		       json.data[1] == '0' && *json.data == '"' &&
+		       json.data[2] != '.';
 	if (type < SCALAR_ZERO || type == SCALAR_BLANK || c->is_unaligned)
 		return;
-	if (c->first == 0)
+	json = unquoted(json);
+	if (c->first == 0) {
 		c->first = type;
-	c->is_unaligned =
+		c->is_unaligned = !notation_is_aligned(json, json);
+	}
+	c->is_unaligned |=
 		type == SCALAR_STRING ||
-		!notation_is_aligned(unquoted(json),
-				     unquoted(text_of(&c->examples[c->first])));
+		!notation_has_shape_of(
+			json, unquoted(text_of(&c->examples[c->first])));
 }
 
 static bool has_terms(const struct scope *s, uint64_t path, char first,
@@ -81,8 +87,8 @@ int mixture_judge(const struct value_mixture *c, const struct scope *s,
 
 	if (figures + words == 0 && (numbers == 0 || times == 0))
 		return 0;
-	/* Among names, 1984 and None are names. */
-	if (words > numbers + times + figures)
+	/* Among names, 1984 and None are names, and so is 4711 among codes. */
+	if (words > numbers + times + figures || (words != 0 && c->has_code))
 		return numbers + times + figures + c->counts[SCALAR_BLANK] != 0
 			       ? MIXTURE_AS_TEXT
 			       : 0;

@@ -17,6 +17,7 @@ struct value_mixture {
 		uint64_t hit;
 	} examples[SCALAR_END];
 	int first;	   /* the type of the first that has an order; or 0 */
+	bool has_code;	   /* like 007 */
 	bool is_unaligned; /* see notation_is_aligned() */
 };
 

@@ -163,10 +163,12 @@ static bool take_clock(struct slice s, struct time_span *t)
 bool notation_time(struct slice text, struct time_span *out)
 {
 	int year, month, day;
+	char mark;
 
 	if (text.len < strlen("2026-03") || text.len > TIME_MAX ||
-	    text.data[4] != '-')
+	    (text.data[4] != '-' && text.data[4] != '/'))
 		return false;
+	mark = text.data[4];
 	year = take_number(&text, 4);
 	month = take_char(&text, '-') ? take_number(&text, 2) : -1;
 	if (year < 1 || month < 1 || month > 12)
@@ -282,15 +284,20 @@ bool notation_is_figure(struct slice text)
 	return unit.len <= UNIT_LETTERS_MAX && rest.len == 0;
 }
 
-bool notation_is_aligned(struct slice a, struct slice b)
+bool notation_has_shape_of(struct slice a, struct slice b)
 {
-	if (a.len != b.len || a.len == 0 || *a.data == '-' || *a.data == '(')
-		return false;
-	for (size_t i = 0; i < a.len; i++)
+	for (size_t i = 0; i < a.len && a.len == b.len; i++)
 		if (is_digit(a.data[i]) ? !is_digit(b.data[i])
 					: a.data[i] != b.data[i])
 			return false;
-	return numeric_date(a) != 1 && !names_date(a) &&
+	return a.len == b.len;
+}
+
+bool notation_is_aligned(struct slice a, struct slice b)
+{
+	return a.len != 0 && *a.data != '-' && *a.data != '(' &&
+	       notation_has_shape_of(a, b) && numeric_date(a) != 1 &&
+	       !names_date(a) &&
 	       (memchr(a.data, ':', a.len) == NULL ||
 		(a.data[a.len - 1] | 0x20) != 'm');
 }

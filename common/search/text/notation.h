@@ -22,8 +22,8 @@ struct time_span {
 	int64_t length; /* of a month, day or hour in seconds; 0: an instant */
 };
 
-/* ISO 8601 from 2026-03 on, also with a space for the T, a one-digit hour, AM
- * or PM, or UTC for the Z. */
+/* ISO 8601 from 2026-03 on, also with slashes, a space for the T, a one-digit
+ * hour, AM or PM, or UTC for the Z. */
 bool notation_time(struct slice text, struct time_span *out);
 struct time_span notation_year(int year);
 
@@ -33,6 +33,8 @@ bool notation_is_figure(struct slice text);
 /* Whether a figure is a date, in any order. */
 bool notation_is_date(struct slice figure);
 
+/* Whether they differ only in the values of digits. */
+bool notation_has_shape_of(struct slice a, struct slice b);
 /* Whether byte order is the order that is meant, as for 08:30 and 10:15. */
 bool notation_is_aligned(struct slice a, struct slice b);
 

@@ -203,15 +203,15 @@ void scalar_of_string(struct buf *key, struct slice text, bool escaped)
 	text = slice_from(buf_slice(key), begin + 1);
 	if (text.len == 0 || notation_is_placeholder(text)) {
 		key->data[begin] = SCALAR_BLANK;
-	} else if (notation_is_numeral(text)) {
-		text.data = memcpy(copy, text.data, text.len);
-		key->len = begin;
-		append_numeral(key, text);
 	} else if (notation_time(text, &time)) {
 		text.data = memcpy(copy, text.data, text.len);
 		key->len = begin;
 		scalar_of_time(key, time.seconds, time.nanoseconds);
 		append_spelling(key, SPELLING_EQUAL, text);
+	} else if (notation_is_numeral(text)) {
+		text.data = memcpy(copy, text.data, text.len);
+		key->len = begin;
+		append_numeral(key, text);
 	} else if (notation_is_figure(text)) {
 		key->data[begin] = SCALAR_FIGURE;
 	}

@@ -80,7 +80,10 @@ static const char *load(struct reader_options options, struct slice text)
 	return r < 0 ? err_text() : result.data;
 }
 
-#define AS(name) ((struct reader_options){.format = INPUT_##name})
+/* Lines are the default, and every other format has to be stated. */
+#define AS(name)                                         \
+	((struct reader_options){.format = INPUT_##name, \
+				 .has_format = INPUT_##name != INPUT_TSV})
 #define BY(key, value)                                \
 	((struct reader_options){.format = INPUT_CSV, \
 				 .key_column = (key), \
@@ -256,7 +259,8 @@ static void every_format_survives_every_way_of_saving(void)
 	static const char *const line_ends[] = {"\n", "\r\n", "\r", "\r\r\n"};
 
 	for (unsigned i = 0; i < 8 * 5 * 4 * 4; i++) {
-		struct reader_options options = {.format = i % 8};
+		struct reader_options options = {
+			.format = i % 8, .has_format = true, .force = true};
 		struct buf clean = {0}, file = {0}, records = {0};
 		unsigned encoding = i / 8 % 5, round = i / 160;
 
@@ -303,7 +307,7 @@ static void a_late_line_feed_is_not_misread(void)
 	struct buf text = {0};
 
 	buf_printf(&text, "a\t1\rb\t%*s\n", 100000, "");
-	HAS(load(AS(TSV), buf_slice(&text)), "a=1\\rb\\t ");
+	HAS(load(AS(RAW), buf_slice(&text)), "a=1\\rb\\t ");
 	buf_clear(&text);
 	buf_printf(&text, "a\t1\rb\t%*s\n", 2 << 20, "");
 	HAS(load(AS(TSV), buf_slice(&text)), "both CR and LF");
@@ -337,14 +341,13 @@ static void unescaped_input_is_refused(void)
 	      "a=C:\\\\temp x:\\n  y: 1\\ny:\\n\\001|");
 	READS(AS(TSV), "a\t{\\n\"t\": \"\\\\\"\"\\n}\n",
 	      "a={\\n\"t\": \"\\\\\"\"\\n}|");
-	WARNS(AS(TSV), "a\t1\t2\n", "a=1\\t2|", "more columns");
-	WARNS(AS(TSV), "\"a\"\t\"1\"\n", "\"a\"=\"1\"|", "quotes are stored");
-	WARNS(AS(TSV), "Key\tValue\na\t1\n", "Key=Value|a=1|", "header");
+	FAILS(AS(TSV), "a\t1\t2\n", "more than two columns");
+	FAILS(AS(TSV), "\"a\"\t\"1\"\n", "quoted cells");
+	FAILS(AS(TSV), "Key\tValue\na\t1\n", "header");
 	READS(AS(RAW), "a\tC:\\temp\\\n", "a=C:\\\\temp\\\\|");
 	FAILS(AS(TSV), "a\t1\nb\t\\N\n",
 	      "line 2 of f: invalid vis(3) escape '\\N'");
-	WARNS(AS(TSV), "3\tset\ta\t1\n4\tdel\ta\n", "3=set\\ta\\t1|4=del\\ta|",
-	      "--follow");
+	FAILS(AS(TSV), "3\tset\ta\t1\n4\tdel\ta\n", "--follow");
 }
 
 static void another_format_is_named(void)
@@ -377,14 +380,15 @@ static void csv_layouts(void)
 	READS(AS(CSV), "sep=;\na;1,5\n", "a=1,5|");
 	READS(AS(CSV), "a;1,5\nb;2\n", "a=1,5|b=2|");
 	READS(AS(CSV), "key,value\n", "");
-	WARNS(AS(CSV), "a, 1\n b,2\n", "a= 1| b=2|",
+	WARNS(AS(CSV), "a, 1\n b,2\n", "a=1|b=2|",
 	      "spaces after the delimiter");
 	READS(AS(CSV), "a,\"x;y\"\n", "a=x;y|");
 	READS(bar, "a|1,5\n", "a=1,5|");
 	WARNS(AS(CSV), "key,value\na,1\n" TEXT_BOM "key,value\nb,2\n",
 	      "a=1|b=2|", "line 3 of f: skipping");
-	WARNS(AS(CSV), "name,value\na,1\n", "name=value|a=1|",
-	      "--key and --value");
+	READS(AS(CSV), "name,value\na,1\n",
+	      "0000000001={\"name\":\"a\",\"value\":1}|");
+	READS(AS(CSV), "a,\"say \\\"hi\\\", 5\\\"\"\n", "a=say \"hi\", 5\"|");
 }
 
 static void csv_rows_become_objects(void)
@@ -392,9 +396,8 @@ static void csv_rows_become_objects(void)
 	READS(BY("id", NULL), "Report,2024\nname,ID,city\n\"A\"\"da\",007,\n",
 	      "007={\"name\":\"A\\\\\"da\",\"ID\":\"007\",\"city\":\"\"}|");
 	READS(BY("id", NULL), ",id,x\n0,a,1\n",
-	      "a={\"\":\"0\",\"id\":\"a\",\"x\":\"1\"}|");
-	WARNS(BY("id", "1"), "0,WA\n1,ID\n2,OR\n", "OR=2|",
-	      "line 2 of f: taking this row as the header");
+	      "a={\"\":0,\"id\":\"a\",\"x\":1}|");
+	FAILS(BY("id", "1"), "0,WA\n1,ID\n2,OR\n", "--skip-lines 1");
 	READS(BY("id", "x"), ",id,x,y\n0,a,1,2\n", "a=1|");
 	FAILS(BY("id", "z"), "id,x\na,1\n",
 	      "line 1 of f: the header has no column 'z'");
@@ -410,12 +413,12 @@ static void ambiguous_csv_is_refused(void)
 {
 	FAILS(AS(CSV), "a;1,5\nb;2,5\n",
 	      "may be ',' or ';': choose one with --delimiter");
-	FAILS(AS(CSV), "id,name,city\n1,a,b\n", "line 1 of f: 3 columns");
+	FAILS(AS(CSV), "1,a,b\n2,c,d\n",
+	      "line 1 of f: this row looks like a record");
 	FAILS(AS(CSV), "a,x;y\nb,z;w\nc,1,2;3\n", "--delimiter");
 	FAILS(AS(CSV), "a,\"1\"x\nkey,value\n", "line 1 of f: this row may be");
 	FAILS(AS(CSV), "key,value\ra,\"x\ny\"\rb,1,5\r",
 	      "line 4 of f: 3 columns");
-	FAILS(AS(CSV), "key,value,note\n", "--key key");
 	FAILS(AS(CSV), "\na,1\nkey,value\n",
 	      "line 2 of f: this row may be a record, but line 3");
 	FAILS(AS(CSV), "key,value\na,\"1\n2\"\nb,1,5\n",
@@ -466,9 +469,9 @@ static void json_values_keep_their_digits(void)
 	FAILS(AS(OBJECT), "{\"a\":1}\n{\"b\":2}",
 	      "line 2 of f: unexpected data");
 	FAILS(AS(OBJECT), "", "expected a JSON object");
-	WARNS(AS(JSON),
-	      "{\"key\":\"a\",\"value\":\"\",\"expires_ms\":1900000000}", "a=|",
-	      "in the past, so the key is deleted; expires_ms is in milli");
+	FAILS(AS(JSON),
+	      "{\"key\":\"a\",\"value\":\"\",\"expires_ms\":1900000000}",
+	      "is in seconds, but expires_ms is in milli");
 }
 
 static void broken_json_is_refused_at_its_line(void)
@@ -516,17 +519,12 @@ static void exports_of_consul_and_etcd(void)
 	FAILS(AS(CONSUL), "[{\"key\":\"a\"}]", "'value' is missing");
 	FAILS(AS(CONSUL), "", "the input is empty");
 	READS(AS(ETCD), "{\"header\":{\"revision\":1}}\n", "");
-	WARNS(AS(ETCD),
-	      "{\"header\":{},\"kvs\":[{\"key\":\"YQ==\",\"value\":\"MQ==\"}],"
-	      "\"more\":true}",
-	      "a=1|", "--limit");
-	WARNS(AS(ETCD),
+	FAILS(AS(ETCD),
 	      "{\"kvs\":[{\"key\":\"YQ==\",\"value\":\"MQ==\",\"lease\":7587}]"
 	      "}",
-	      "a=1|", "lease");
-	WARNS(AS(ETCD), "{\"kvs\":[{\"key\":\"YQ==\"}]}", "a=|", "--keys-only");
-	FAILS(((struct reader_options){INPUT_ETCD, .must_be_whole = true}),
-	      "{\"kvs\":[],\"more\":true}", "--limit");
+	      "lease");
+	FAILS(AS(ETCD), "{\"kvs\":[{\"key\":\"YQ==\"}]}", "--keys-only");
+	FAILS(AS(ETCD), "{\"kvs\":[],\"more\":true}", "--limit");
 	FAILS(AS(ETCD), "{\"host\":\"a\"}",
 	      "expected the object that 'etcdctl");
 }

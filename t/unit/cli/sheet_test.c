@@ -5,6 +5,7 @@
 #include "base/random.h"
 #include "cli/load/reader.h"
 #include "cli/sheet/cell.h"
+#include "cli/sheet/date.h"
 #include "test.h"
 
 #include <sys/mman.h>
@@ -68,7 +69,7 @@ static void render(struct buf *csv, struct buf *json,
 static void check_sheet(struct slice csv, struct slice expected)
 {
 	const struct reader_options options = {
-		.format = INPUT_CSV, .key_column = "id", .numbers = true};
+		.format = INPUT_CSV, .key_column = "id", .force = true};
 	int fd = memfd_create("sheet", 0), r;
 	struct reader *reader;
 	struct change c;
@@ -77,7 +78,9 @@ static void check_sheet(struct slice csv, struct slice expected)
 	CHECK_INT(reader_open(&reader, fd, "f", &options), 0);
 	while ((r = reader_next(reader, &c)) == 1) {
 		CHECK(expected.len != 0);
-		CHECK(slice_eq(c.value, slice_str(expected.data)));
+		if (!slice_eq(c.value, slice_str(expected.data)))
+			test_fail(__FILE__, __LINE__, "%.*s", (int)csv.len,
+				  csv.data);
 		expected = slice_from(expected, c.value.len + 1);
 	}
 	CHECK_INT(r, 0);
@@ -128,17 +131,18 @@ static void malformed_numbers_fit_neither_mark(void)
 	}
 }
 
-#define CHECK_DATE(format, day_first, iso_format)                        \
-	do {                                                             \
-		strftime(cell, sizeof(cell), format, &tm);               \
-		strftime(expected, sizeof(expected), iso_format, &tm);   \
-		CHECK(cell_date_parse(slice_str(cell), day_first, iso)); \
-		CHECK_STR(iso, expected);                                \
+#define CHECK_DATE(format, day_first, iso_format)                       \
+	do {                                                            \
+		strftime(cell, sizeof(cell), format, &tm);              \
+		strftime(expected, sizeof(expected), iso_format, &tm);  \
+		CHECK(date_parse(&r, slice_str(cell), day_first, iso)); \
+		CHECK_STR(iso, expected);                               \
 	} while (0)
 
 static void dates_read_back_in_every_convention(void)
 {
-	char cell[64], expected[CELL_DATE_MAX], iso[CELL_DATE_MAX];
+	struct date_reader r = {0};
+	char cell[64], expected[DATE_TEXT_MAX], iso[DATE_TEXT_MAX];
 
 	for (unsigned round = 0; round < test_rounds(1000); round++) {
 		time_t time = (time_t)random_below(&seed, INT32_MAX);
@@ -150,9 +154,15 @@ static void dates_read_back_in_every_convention(void)
 		CHECK_DATE("%Y/%m/%d", true, "%F");
 		CHECK_DATE("%B %e, %Y", true, "%F");
 		CHECK_DATE("%d-%b-%Y", false, "%F");
+		CHECK_DATE("%a, %d %b %Y %T +0200", true, "%F %T+0200");
+		CHECK_DATE("%A, %B %d, %Y %l:%M %p", true, "%F %R:00");
+		CHECK_DATE("%a %b %e %T UTC %Y", true, "%F %T");
+		CHECK_DATE("%d/%b/%Y:%T -0500", true, "%F %T-0500");
+		CHECK_DATE("%d/%m/%Y %T.25 GMT", true, "%F %T.25Z");
 		CHECK_DATE("%b %Y", true, "%Y-%m");
 	}
-	CHECK(!cell_date_parse(slice_str("29.02.2026"), true, iso));
+	CHECK(!date_parse(&r, slice_str("29.02.2026"), true, iso));
+	CHECK(!date_parse(&r, slice_str("1 Mar 2026 10:00 IST"), true, iso));
 }
 
 TEST_MAIN(T(numbers_read_back_in_every_convention),

@@ -14,6 +14,7 @@
 
 static sqlite3 *db;
 static uint64_t seed;
+static bool numeric; /* the current member has numbers, and else strings */
 
 static unsigned below(unsigned n)
 {
@@ -56,7 +57,7 @@ static void add_string(struct buf *b)
 
 static void add_scalar(struct buf *b)
 {
-	if (below(2))
+	if (numeric)
 		add_number(b);
 	else
 		add_string(b);
@@ -72,8 +73,8 @@ static void add_array(struct buf *b)
 	buf_append_char(b, ']');
 }
 
-static const char *const paths[] = {"n",      "s",    "list",	  "o.any",
-				    "absent", "text", "o.\"any\""};
+static const char *const paths[] = {"n",    "s",	 "list",  "o.any",
+				    "text", "o.\"any\"", "absent"};
 
 static void make_doc(struct buf *b)
 {
@@ -89,10 +90,12 @@ static void make_doc(struct buf *b)
 		if (below(10) == 0)
 			continue;
 		buf_printf(b, ",\"%s\" :", paths[i]);
+		numeric = i != 1;
 		adders[i](b);
 	}
 	buf_append_str(b, ",\"o\":{\"any\":");
-	adders[below(3)](b);
+	numeric = false;
+	adders[1 + below(2)](b);
 	buf_append_str(b, "}}");
 	buf_append_char(b, '\0');
 }
@@ -155,6 +158,7 @@ static void add_condition(struct both *b, const char *path)
 		buf_printf(&b->from, " json_extract(doc, '$.%s') IS %s NULL",
 			   path, op == 6 ? "" : "NOT");
 	} else {
+		numeric = path == paths[0] || path == paths[2];
 		add_scalar(&operand);
 		buf_append_char(&operand, '\0');
 		buf_printf(ours, "%s%s%s", path, operators[op], operand.data);
@@ -220,7 +224,7 @@ static void add_order(struct both *b, struct buf *text)
 {
 	buf_printf(text, "SELECT k FROM t %s ORDER BY ", b->from.data);
 	for (unsigned n = 1 + below(3); n > 0; n--) {
-		const char *path = paths[below(7)];
+		const char *path = paths[below(6)];
 		size_t at = strlen(b->sort);
 		bool descending = below(2);
 
@@ -238,7 +242,7 @@ static void add_order(struct both *b, struct buf *text)
 
 static void ask_sqlite(struct both *b, struct buf *rows)
 {
-	const char *path = paths[below(7)];
+	const char *path = paths[below(6)];
 	struct buf text = {0};
 
 	if (below(5) == 0) {
