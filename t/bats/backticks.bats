@@ -27,11 +27,11 @@ loads() {
 	assert_equal "$(kv-get A) $(kv-get --count)" '`x 20001'
 }
 
-@test "backticks enclose several lines, with a warning if one is an assignment" {
+@test "backticks enclose several lines, unless one is an assignment" {
 	loads 'A=`x\ny`"z" # comment\nB=2' 'x\nyz|2|'
 	assert_output ''
 	loads 'A=`-----BEGIN X-----\nQQ==\n-----END X-----`' '-----BEGIN X-----\nQQ==\n-----END X-----|'
 	assert_output ''
-	loads 'A=1\nB=`x\nexport C=\nD=y`\n' '1|x\nexport C=\nD=y|'
-	assert_output --regexp "warning: line 2 .*'C=\.\.\.'"
+	run -65 kv-set -d other --bulk --format env <<<$'A=1\nB=`x\nexport C=\nD=y`'
+	assert_output --regexp "line 2 .*'C=\.\.\.'"
 }

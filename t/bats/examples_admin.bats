@@ -129,6 +129,7 @@ fake_system() {
 		dir=$ROOT/var/lib/kv-serve
 		[ "$1" != enable ] || exit 0
 		[ "$1" != restart ] || [ ! -e "$dir" ] || kv-serve --stop -d "$dir"
+		eval "export $(setting Environment)"
 		[ "$1" = reload ] || eval "exec $(setting ExecStart) -b"
 		reloads() { grep -cE '(ed|:) the cluster secret( is|$)' "$dir/kv-serve.log" || :; }
 		before=$(reloads)

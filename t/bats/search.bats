@@ -367,7 +367,7 @@ redis() {
 
 @test "values that are not text are left out and counted" {
 	start_server
-	printf 'word \377' | kv-set raw -
+	printf 'word \377\1' | kv-set raw -
 	kv-set text word
 	[ "$(found word)" = text ]
 	[ "$(server_info search_left_out)" = 1 ]

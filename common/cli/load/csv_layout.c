@@ -679,7 +679,7 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 		return 0;
 	}
 	if (!out->is_guess && best.record != NOWHERE &&
-	    best.widest >= best.columns)
+	    (key == NULL || best.widest >= best.columns))
 		return refuse_record(s, &best);
 	if (is_padded(&sample, &best, best.header))
 		out->dialect.padding = PAD_CELLS;

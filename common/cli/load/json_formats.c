@@ -415,7 +415,8 @@ static int next_object(struct source *s, void *state, struct change *out)
 	if (r == 0)
 		r = take_value(s, &text);
 	s->has_rows = s->options->flattens;
-	if (r == 0 && s->options->flattens && slice_eq(text, slice_str("null")))
+	if (r == 0 && slice_eq(text, slice_str("null")) &&
+	    (s->options->flattens || !s->options->has_format))
 		out->value = slice_str("");
 	else if (r == 0)
 		r = parse_value(s, text, &out->value);

@@ -106,7 +106,8 @@ static struct meanings read_operand(struct condition *c, struct where_word w)
 	m.string = slice_from(buf_slice(&c->keys), at);
 	c->type = (unsigned char)*m.string.data;
 	at = c->keys.len;
-	if (scalar_of_number(&c->keys, c->operand))
+	if ((!c->is_quoted || scalar_is_number(m.string)) &&
+	    scalar_of_number(&c->keys, c->operand))
 		m.number = spellings(c, slice_from(buf_slice(&c->keys), at));
 	c->is_time = is_year(c->operand, &t) || notation_time(c->operand, &t);
 	if (c->is_time) {

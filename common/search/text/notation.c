@@ -170,14 +170,14 @@ bool notation_time(struct slice text, struct time_span *out)
 		return false;
 	mark = text.data[4];
 	year = take_number(&text, 4);
-	month = take_char(&text, '-') ? take_number(&text, 2) : -1;
+	month = take_char(&text, mark) ? take_number(&text, 2) : -1;
 	if (year < 1 || month < 1 || month > 12)
 		return false;
 	*out = (struct time_span){.seconds = month_start(year, month)};
 	out->length = month_start(year, month + 1) - out->seconds;
 	if (text.len == 0)
 		return true;
-	day = take_char(&text, '-') ? take_number(&text, 2) : -1;
+	day = take_char(&text, mark) ? take_number(&text, 2) : -1;
 	if (day < 1 || day > out->length / DAY)
 		return false;
 	out->seconds += (int64_t)(day - 1) * DAY;

@@ -96,14 +96,13 @@ static void numbers_read_back_in_every_convention(void)
 		const struct affix *unit = PICK(units);
 		char delimiter = ",;\t"[round % 3];
 		size_t rows = 1 + random_below(&seed, 12);
-		size_t deciding = random_below(&seed, rows);
 		struct buf csv = {0}, json = {0};
 
 		buf_printf(&csv, "id%cn\n", delimiter);
 		for (size_t i = 0; i < rows; i++) {
 			buf_printf(&csv, "%zu%c", i, delimiter);
 			buf_printf(&json, "{\"id\":%zu", i);
-			if (i == deciding)
+			if (i % 2 == 0) /* these show the decimal mark */
 				render(&csv, &json, c, unit, 2);
 			else if (random_below(&seed, 6) != 0)
 				render(&csv, &json, c, unit,
