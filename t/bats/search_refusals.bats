@@ -120,6 +120,8 @@ texts() {
 	refuses '"unknown"' --sort x
 	texts 01/03/2026 02/03/2026
 	refuses 01/03/2026 -w x=2026-03
+	texts 46082 46083
+	refuses 'no dates' -w x=2026-03
 }
 
 @test "text with digits is ordered only if its order is certain, or as text(PATH)" {

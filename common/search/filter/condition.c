@@ -166,7 +166,12 @@ static void make_equality(struct condition *c, const struct meanings *m)
 		c->other = m->number;
 	} else if (m->number.from.len != 0 || c->is_time) {
 		add(&c->undecided, types_from(SCALAR_FIGURE, SCALAR_FIGURE));
-	} else if (c->type == SCALAR_FIGURE) {
+	}
+	if (c->type == SCALAR_TIME) { /* dates may be serial numbers */
+		c->suspicion = SUSPECT_NOTATION;
+		c->own = types_from(SCALAR_TIME, SCALAR_STRING);
+		c->other = types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE);
+	} else if (c->type == SCALAR_FIGURE && c->undecided.n == 0) {
 		c->suspicion = SUSPECT_NOTATION;
 		c->own = types_from(SCALAR_FIGURE, SCALAR_STRING);
 		c->other = types_from(SCALAR_NEGATIVE, SCALAR_TIME);
@@ -440,6 +445,8 @@ int condition_conclude(struct condition *c, const struct scope *s)
 			  "trailing "
 			  "zeros; quote the value to compare text, or use <= "
 			  "and >= for both"
+		: c->type == SCALAR_TIME
+			? "the member has numbers, and no dates"
 		: c->type == SCALAR_FIGURE
 			? "the member has plain numbers or ISO 8601 dates; "
 			  "write the value so, or quote it to compare text"
