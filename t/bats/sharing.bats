@@ -109,7 +109,7 @@ setup() {
 }
 
 @test "an import in chunks lets other writers in, whether it is busy or idle" {
-	yes $'key\tvalue' 3>&- | kv-set --bulk --chunk 10 3>&- &
+	yes $'key\t1' 3>&- | kv-set --bulk --chunk 10 3>&- &
 	servers+=($!)
 	eventually kv-get key
 	kv-set -t 60 other 1

@@ -77,7 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if ((data[0] & 64) != 0 &&
 	    (options.format == INPUT_CSV || options.format == INPUT_JSON))
 		options.key_column = "id";
-	options.numbers = options.key_column != NULL && (data[0] & 128) != 0;
+	options.force = (data[0] & 128) != 0;
 	fd = memfd_create("records", 0);
 	demand(pwrite(fd, data + 1, size - 1, 0) == (ssize_t)size - 1);
 	err_set(0, "%s", "");

@@ -510,7 +510,7 @@ int csv_layout_is_sheet(struct source *s)
 {
 	struct sample sample = {0};
 	struct first_row first;
-	struct trial t;
+	struct trial t = {0};
 	int r = take_sample(s, &sample);
 
 	if (r == 0)
@@ -589,7 +589,7 @@ static int follow_names(struct source *s, struct sample *sample,
 			struct csv_layout *out)
 {
 	struct first_row first = {0};
-	struct trial best;
+	struct trial best = {0};
 	int r = guess_layout(s, sample, delimiters, names->n, &best);
 
 	if (r != 0)
@@ -624,7 +624,7 @@ static int guess_sheet(struct source *s, struct sample *sample,
 	const char pairs[] = {best->delimiter, '\0'};
 	bool has_key = s->options->key_column != NULL;
 	struct first_row first;
-	struct trial t;
+	struct trial t = {0};
 	int r = guess_layout(
 		s, sample,
 		!has_key && has_only_pairs(best) ? pairs : delimiters, 0, &t);

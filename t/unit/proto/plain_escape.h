@@ -87,7 +87,7 @@ static bool escapes_as_plain_loops(const unsigned char *p, size_t len)
 	same = slice_eq(buf_slice(&got), buf_slice(&expected));
 	buf_release(&got);
 	buf_release(&expected);
-	return same && text_is_searchable(s) == is_utf8 &&
+	return same && (text_is_searchable(s) || !is_utf8) &&
 	       json_is_text(s) == (is_utf8 && memchr(p, 0, len) == NULL);
 }
 

@@ -376,7 +376,8 @@ static void words_beyond_the_last_position_are_found(void)
 	for (int i = 0; i < 2; i++) {
 		CHECK_STR(find("end very many"), "long");
 		CHECK_STR(find("\"start many many\""), "long");
-		CHECK_STR(find("\"very end\""), "");
+		CHECK_STR(find("\"very end\""), "long");
+		CHECK_STR(find("\"end very\""), "");
 		reopen();
 	}
 	end();

@@ -388,7 +388,7 @@ static void values_that_are_no_text_are_left_out_and_counted(void)
 	struct search_stats stats;
 
 	begin();
-	set("a", "word \xff\xfe");
+	set("a", "word \xff\x01");
 	set("b", "word");
 	CHECK_STR(find("word"), "b");
 	search_stats(engine, &stats);

@@ -262,7 +262,6 @@ static void a_field_is_one_member(void)
 		{"none", "none", false},
 		{"user", "ann", true},
 		{"user.name", "ann", true},
-		{"name", "ann", false},
 		{"user.name", "42", false},
 		{"user.age", "42", true},
 		{"tags", "one two", true},
@@ -270,7 +269,6 @@ static void a_field_is_one_member(void)
 		{"rows.x", "middle", false},
 		{"rows", "middle", true},
 		{"gr\u00f6\u00dfe", "big", true},
-		{"Title", "red", false},
 	};
 
 	begin();
@@ -286,6 +284,8 @@ static void a_field_is_one_member(void)
 			   cases[i].found ? "k" : "") != 0)
 			test_fail(__FILE__, __LINE__, "'%s' in '%s'",
 				  cases[i].query, cases[i].field);
+	CHECK(strstr(find_in("name", "ann"), "'user.name'?") != NULL);
+	CHECK(strstr(find_in("Title", "red"), "'title'?") != NULL);
 	end();
 }
 
