@@ -253,9 +253,8 @@ static void add_bulk_options(struct job *job)
 		 "except for a dump or with --chunk or --per-tag. With it:",
 		 .given = &job->modes[BULK]},
 		{"format", 0, "F",
-		 "tsv (the default, except for files named .csv, .json, .jsonl "
-		 "or .env), raw, csv, env, json, object, consul, "
-		 "etcd, nul, dump or changes (of kv-watch --json)",
+		 "tsv, raw, csv, env, json, object, consul, etcd, nul, dump or "
+		 "changes; by default from FILE's extension, or tsv",
 		 .take = take_format},
 		{"json", 'j', NULL, "--format json: objects with key and value",
 		 .take = take_json},
@@ -285,9 +284,8 @@ static void add_bulk_options(struct job *job)
 		 .text = &in->encoding},
 		{"no-quotes", 0, NULL, "csv: quotes are ordinary characters",
 		 .given = &in->unquoted},
-		{"numbers", 0, NULL,
-		 "csv: store numbers as JSON numbers (the default)",
-		 .commands = NULL},
+		{"numbers",
+		 .help = "csv: store numbers as numbers (the default)"},
 		{"type", 0, "COLUMN=TYPE",
 		 "csv: text, number, decimal-point, decimal-comma, "
 		 "or dates as dmy or mdy",

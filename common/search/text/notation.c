@@ -145,7 +145,9 @@ static bool take_clock(struct slice s, struct time_span *t)
 		for (size_t i = 0; i < 9; i++)
 			t->nanoseconds =
 				(10 * t->nanoseconds) +
-				(i < fraction.len ? fraction.data[i] & 15u : 0);
+				(i < fraction.len
+					 ? (uint32_t)(fraction.data[i] - '0')
+					 : 0);
 	}
 	take_char(&s, ' ');
 	if (s.len >= 2 && hour <= 12 &&
