@@ -120,12 +120,21 @@ texts() {
 	refuses '"unknown"' --sort x
 	texts 01/03/2026 02/03/2026
 	refuses 01/03/2026 -w x=2026-03
+	texts '2026-03-31 22:00:00 -0400' 2026-04-01T01:00+02:00
+	prints o:1 -w x=2026-03
+	prints o:2 -w 'x>=2026-04'
+	prints 'o:2 o:1' --sort x
+	texts '15 Mär 2026' '01 Dez 2026'
+	refuses Mär -w x=2026
+	refuses Mär --sort x
+	texts 2026-03-01T00:00Z 2026-03-01T01:00:00.000000000+01:00 2026-03-01T00:00Z
+	prints 'o:1 o:2' --sort x -n 2
 	texts 46082 46083
 	refuses 'no dates' -w x=2026-03
 }
 
 @test "text with digits is ordered only if its order is certain, or as text(PATH)" {
-	for pair in '4 kg|12 kg' '€7M|€56.7M' '8:30|10:15' 'Jan-26|Feb-26' '31/01/2026|01/02/2026' \
+	for pair in '4 kilograms|12 kilograms' 'USD 5|USD 20' '€7M|€56.7M' '8:30|10:15' 'Jan-26|Feb-26' '31/01/2026|01/02/2026' \
 		'12:10 AM|09:05 AM'; do
 		texts "${pair%|*}" "${pair#*|}"
 		refuses "text(x)" --sort x

@@ -34,7 +34,8 @@ def make_rows(r):
              'total': r.choice([None, Decimal(r.randint(-9, 9) * 25) / 2,
                                 Decimal(r.randrange(10 ** 6)) / 100]),
              'at': r.choice([None] + 4 * [
-                 START + timedelta(minutes=r.randrange(99999))])}
+                 (START + timedelta(minutes=r.randrange(99999))).astimezone(
+                     timezone(timedelta(hours=r.randint(-9, 9))))])}
             for _ in range(ROWS)]
 
 
@@ -50,8 +51,6 @@ def write_sheet(r, rows):
         out.writerow(rows[0])
         for row in rows:
             total, at = row['total'], row['at']
-            at = at and at.astimezone(
-                timezone(timedelta(hours=r.randint(-9, 9))))
             blank = r.choice(['', 'N/A'])
             out.writerow([row['city'], blank if total is None else
                           f'{total:,.2f}'.translate(marks),
@@ -71,6 +70,8 @@ def make_condition(r, rows):
     pattern = r.choice(['%Y', '%Y-%m', '%Y-%m-%d', '%Y-%m-%dT%H:%M'])
 
     def cut(value):
+        if name == 'at' and 'T' in pattern:
+            value = value.astimezone(timezone.utc)
         return value.strftime(pattern) if name == 'at' else value
 
     return f'{name}{symbol}{cut(bound)}', lambda row: (

@@ -129,7 +129,13 @@ keeps() {
 	reads '1/2/26|12/31/99|' '"2026-01-02"|"1999-12-31"|'
 	reads '1/2/2026 9:05 PM|13/2/2026 9:05' '"2026-02-01 21:05:00"|"2026-02-13 09:05:00"'
 	reads '01.02.2026|Mon, 2 Mar 2026' '"2026-02-01"|"2026-03-02"'
-	for cells in '1/2/2026|3/4/2026' '13/1/2026|1/13/2026' '10.11.12|1.2.10' '12/31/55' '2026.1.2'; do
+	reads '15.03.26|15 Sept 2026' '"2026-03-15"|"2026-09-15"'
+	reads 'Mar 1, 2026 1:05:09 AM PST' '"2026-03-01 01:05:09-0800"'
+	reads '2026/03/15 9:05:00 AM GMT+1' '"2026-03-15 09:05:00+0100"'
+	reads 20260315 '"2026-03-15"' --type n=dmy
+	column 'March the first'
+	run -65 import --type n=mdy in.csv
+	for cells in '1/2/2026|3/4/2026' '13/1/2026|1/13/2026' '10.11.12|1.2.10' '12/31/55' '26/03/15|25/12/31' '2026.1.2'; do
 		keeps "$cells"
 	done
 	reads '1/2/26|12/31/99' '"2026-02-01"|"12/31/99"' --type n=dmy
@@ -146,6 +152,14 @@ keeps() {
 		run -0 import <<<"id,n"$'\n'"${rows//|/$'\n'}"
 		assert_output ''
 		assert_equal "$(kv-search --sum n)" 200
+	done
+	import <<<$'id,n,qty\nShell,41.20,1\nBP,13.75,1\nTotal Wine,88.10,2'
+	assert_equal "$(kv-get -c)" 3
+	import <<<$'id,what,n\n1,a,10\n2,b,20\n3,Total,30'
+	assert_equal "$(kv-search --sum n)" 30
+	for rows in 'East,30|a,10|b,20|West,5|c,5|Grand Total,35' 'a,10|b,20|Total,30|Average,15'; do
+		run -65 import <<<"id,n"$'\n'"${rows//|/$'\n'}"
+		assert_output --partial summary
 	done
 	printf '%s\n' id,n a,10 b,20 c,70 Yhteensä,100 >in.csv
 	run -65 import in.csv
@@ -242,6 +256,9 @@ keeps() {
 	echo Hull,1 >>a.csv
 	kv-set --bulk a.csv
 	assert_equal "$(kv-get -c)" 2001
+	head -n 1000 a.csv >b.csv
+	run -65 kv-set --bulk b.csv
+	assert_output --regexp '0000001000.*--replace'
 }
 
 @test "no row is lost to a duplicate key, a stray quote or a missing header" {
@@ -251,7 +268,7 @@ keeps() {
 	run -65 kv-set --bulk --flatten <<<'{"a:b":1,"a":{"b":2}}'
 	run -65 import <<<$'id,title,shelf\n1,"Best of,A\n2,Remix 12",C'
 	assert_output --partial --no-quotes
-	for rows in '7,York,120|8,Bath,5' 'Ada,York,tea|Bo,York,rye'; do
+	for rows in '7,York,120|8,Bath,5' 'Ada,York,tea|Bo,York,rye' 'Ann,York,N/A|Bob,Leeds,3'; do
 		run -65 kv-set --bulk --format csv <<<"${rows//|/$'\n'}"
 		assert_output --partial --header
 	done
@@ -270,4 +287,11 @@ keeps() {
 		kv-set -- k "$value"
 		assert_equal "$(kv-get --csv -p k | tail -n 1)" "k,'$value"
 	done
+}
+
+@test "settings whose first value is a word are no sheet" {
+	printf '%s\t%s\n' host localhost port 80 retries 3 timeout 5 >a.tsv
+	kv-set --bulk a.tsv
+	tr '\t' , <a.tsv | kv-set --bulk --format csv -p csv:
+	assert_equal "$(kv-get host) $(kv-get csv:host)" 'localhost localhost'
 }

@@ -193,7 +193,8 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	assert_output 100003
 	numbers 20000 | kv-set --bulk --per-tag
 	printf '%s\tnew\n' key7 'key{t}' | kv-set --bulk --per-tag --force --replace ''
-	[ "$(dump | xargs)" = 'key7 new key{t} new k{t} 1' ]
+	[ "$(dump | xargs)" = 'key7 new key{t} new' ]
+	kv-set 'k{t}' 1
 	run -0 kv-del --count --chunk 2 --prefix k
 	assert_output 3
 	run -0 kv-get --count

@@ -75,7 +75,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 
 @test "a holder continues at another front end" {
 	start_two
-	kv-lock -a "$both" --ttl 6 a sh -c '
+	KV_ADDR=$both kv-lock --ttl 6 a sh -c '
 		echo >held; read -r _ <go; kv-set --fenced "x{a}" written' &
 	holder=$!
 	await_fifo held

@@ -301,7 +301,7 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
-static int store_batch(struct load *l)
+static int store_batch(struct load *l, bool is_last)
 {
 	struct request req = {
 		.op = OP_BULK_SET,
@@ -324,7 +324,7 @@ static int store_batch(struct load *l)
 		r = open_store(l);
 	if (r == 0 && !req.has_range && !l->options->force &&
 	    reader_numbers_rows(l->reader))
-		r = numbered_check(l->db, &req);
+		r = numbered_check(l->db, &req, is_last);
 	if (l->options->chunk == 0 && l->stored == 0 && !is_redis(l) &&
 	    reader_input_bytes(l->reader) < SHOWN_FROM)
 		l->progress.fd = -1;
@@ -387,7 +387,7 @@ static int load_all(struct load *l)
 		reader_before_read(l->reader, before_read, &l->db);
 	while (more == 1 && r == 0) {
 		more = gather(l);
-		r = more < 0 ? more : store_batch(l);
+		r = more < 0 ? more : store_batch(l, more == 0);
 		if (r == 0 && l->in_pieces)
 			r = restore_delete_others(
 				&l->restore, slice_str(l->options->replace),

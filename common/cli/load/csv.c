@@ -136,12 +136,11 @@ static int check_shape(struct source *s, const struct csv *c)
 				   "of the input: remove the blank lines",
 				   s->options->key_column);
 	if (c->header.names.n == 0 && n > c->header.columns)
-		return source_fail(
-			s, KV_EDATA,
-			"%zu columns instead of a key and a value: "
-			"quote cells that contain the delimiter, or name the "
-			"columns with --header",
-			n);
+		return source_fail(s, KV_EDATA,
+				   "%zu columns instead of a key and a value: "
+				   "quote cells that contain the delimiter, or "
+				   "skip to the header with --skip-lines",
+				   n);
 	if ((row->n < c->header.columns && !s->options->ragged) ||
 	    n > c->header.columns)
 		return source_fail(
@@ -149,7 +148,8 @@ static int check_shape(struct source *s, const struct csv *c)
 			n == 1 ? "" : "s", c->header.columns,
 			n > c->header.columns
 				? ": quote cells that contain "
-				  "the delimiter, or set --delimiter"
+				  "the delimiter, set --delimiter, or name all "
+				  "columns with --header"
 			: s->records == 0
 				? ": set the delimiter with --delimiter, "
 				  "or name a header's key with --key; --ragged "
@@ -223,7 +223,7 @@ static bool has_swallowed_rows(const struct csv *c, size_t column)
 	size_t last = c->rows.row.n - 1, expected = last - column, lines = 1;
 	const char *end;
 
-	if (memchr(rest.data, '"', rest.len) != NULL)
+	if (!c->rows.has_escapes && memchr(rest.data, '"', rest.len) != NULL)
 		return false;
 	for (; (end = memchr(rest.data, '\n', rest.len)) != NULL; lines++) {
 		struct slice line =
@@ -351,11 +351,11 @@ static int take_verdict(struct source *s, struct csv *c,
 	if (verdict == TOTALS_NO || s->options->force)
 		return 0;
 	if (verdict == TOTALS_PERHAPS)
-		return source_fail(
-			s, KV_EDATA,
-			"this row has the sums of others: leave it out "
-			"with --skip-row '%s', or store it with --force",
-			quotable(label, shown));
+		return source_fail(s, KV_EDATA,
+				   "this row looks like a summary: leave it "
+				   "out with --skip-row '%s', and so any "
+				   "subtotals, or store it with --force",
+				   quotable(label, shown));
 	source_warn(s, WARN_TOTALS,
 		    "skipping this row, and any other that has the sums of the "
 		    "rows");
@@ -382,17 +382,41 @@ static int judge_ends(struct source *s, struct csv *c, struct end_row ends[2])
 	int r = 0;
 
 	for (size_t i = 0; i < 2 && r == 0; i++) {
+		struct slice label = buf_slice(&ends[i].label);
+		enum totals_verdict verdict =
+			totals_judge_end(&c->totals, i == 1, label);
+
+		if (i == 1 && verdict == TOTALS_NO &&
+		    totals_have_trailer(&c->totals))
+			verdict = TOTALS_PERHAPS;
 		s->line = ends[i].line;
-		r = take_verdict(s, c,
-				 totals_judge_end(&c->totals, i == 1,
-						  buf_slice(&ends[i].label)),
-				 buf_slice(&ends[i].first));
+		if (verdict == TOTALS_NO && cell_is_total(label))
+			source_warn(s, WARN_TOTALS,
+				    "this row is stored, because it does not "
+				    "have the sums of the others");
+		r = take_verdict(s, c, verdict, buf_slice(&ends[i].first));
 	}
 	if (c->next_total > 1)
 		qsort(c->totals_lines.data, c->next_total, sizeof(uint64_t),
 		      compare_lines);
 	c->next_total = 0;
 	return MIN(r, 0);
+}
+
+/* The first cell, or if that is empty, the first one that is no number. */
+static struct slice label_of(const struct csv *c)
+{
+	struct cell_number unused;
+
+	for (size_t i = 0; i < c->rows.row.n; i++) {
+		struct slice cell = cell_trim(csv_cell(&c->rows.row, i));
+
+		if (cell.len != 0 &&
+		    (i == 0 || (!cell_number_parse(cell, '.', &unused) &&
+				!cell_number_parse(cell, ',', &unused))))
+			return cell;
+	}
+	return slice_str("");
 }
 
 static int observe_row(struct source *s, struct csv *c, struct end_row ends[2])
@@ -404,8 +428,7 @@ static int observe_row(struct source *s, struct csv *c, struct end_row ends[2])
 	for (size_t i = 0; i < c->header.columns; i++)
 		sheet_column_observe(&c->types[i], csv_cell(&c->rows.row, i),
 				     s->line);
-	r = take_verdict(s, c,
-			 totals_add(&c->totals, c->types, key_label(c), first),
+	r = take_verdict(s, c, totals_add(&c->totals, c->types, &c->rows.row),
 			 first);
 	if (r != 0)
 		return MIN(r, 0);
@@ -413,9 +436,7 @@ static int observe_row(struct source *s, struct csv *c, struct end_row ends[2])
 	buf_clear(&end->label);
 	buf_clear(&end->first);
 	buf_append_slice(&end->first, first);
-	/* A row of sums may have nothing in the first column. */
-	if (cell_is_total(first) || csv_cell(&c->rows.row, 0).len != 0)
-		buf_append_slice(&end->label, first);
+	buf_append_slice(&end->label, label_of(c));
 	/* The second pass refuses an empty key, unless the row is left out. */
 	r = check_shape(s, c);
 	if (r == 0)
@@ -444,6 +465,12 @@ static int infer_types(struct source *s, struct csv *c)
 	s->is_checked = true;
 	ambiguous =
 		sheet_decide(c->types, c->header.columns, c->rows.delimiter);
+	for (size_t i = 0; r == 0 && i < c->header.columns; i++)
+		if (sheet_column_misfits(&c->types[i]))
+			r = err_set(
+				KV_EDATA,
+				"no cell of the column '%s' fits its --type",
+				excerpt(csv_cell(&c->header.names, i), name));
 	if (r != 0 || ambiguous == NULL)
 		return r;
 	s->line = ambiguous->ambiguous.line;

@@ -382,6 +382,7 @@ struct first_row {
 	int votes;
 	bool has_data;
 	bool heads_pairs; /* it is a header, although it has only two cells */
+	bool tops_values; /* it has text above many numbers or dates */
 	bool has_names;	  /* those of --header */
 };
 
@@ -401,7 +402,7 @@ static bool heads_pairs(const struct csv_row *row, const unsigned char *below,
 		return false;
 	return (is_column_name(a) && is_column_name(b)) ||
 	       (is_typed(below[0]) && (rows >= 2 || is_column_name(a))) ||
-	       (is_typed(below[1]) && (rows >= 3 || is_column_name(b)));
+	       (is_typed(below[1]) && is_column_name(b));
 }
 
 /* Each cell votes: for a header if it is a name, or text above numbers or
@@ -411,11 +412,15 @@ static bool heads_pairs(const struct csv_row *row, const unsigned char *below,
 static void vote(const struct csv_row *row, const unsigned char *below,
 		 const struct csv_row *names, struct first_row *out)
 {
+	bool has_placeholder = false;
+
 	out->has_names = row->n == names->n;
 	for (size_t i = 0; i < row->n; i++) {
 		struct slice cell = csv_cell(row, i);
 		unsigned kind = kind_of(cell);
 
+		has_placeholder |=
+			kind == 0 && cell.len != 0 && is_typed(below[i]);
 		out->has_names &= csv_column(names, cell) == i;
 		out->has_data |= (kind & below[i]) == KIND_DATE ||
 				 (memchr(cell.data, '@', cell.len) != NULL &&
@@ -428,6 +433,7 @@ static void vote(const struct csv_row *row, const unsigned char *below,
 			out->votes += is_column_name(cell) ||
 				      csv_column(names, cell) != names->n;
 	}
+	out->has_data |= has_placeholder && out->votes < 2;
 }
 
 static int classify_first_row(const struct sample *sample,
@@ -465,6 +471,9 @@ static int classify_first_row(const struct sample *sample,
 		vote(&first.row, below, names, out);
 		out->has_data |= recurs && out->votes < 2;
 		out->heads_pairs = heads_pairs(&first.row, below, n);
+		out->tops_values =
+			n >= 3 && is_typed(below[1]) &&
+			kind_of(csv_cell(&first.row, 1)) == KIND_TEXT;
 	}
 	csv_rows_close(&first);
 	csv_rows_close(&rows);
@@ -503,6 +512,9 @@ static bool is_sheet(const struct source *s, const struct trial *t,
 			width = t->shapes[i].width;
 	if (width == 1)
 		return s->options->named == NAMED_FORMAT && t->split == 0;
+	/* Most files named .csv have a header. */
+	if (first->tops_values && s->options->named == NAMED_FORMAT)
+		return true;
 	return width > 2 || first->heads_pairs || s->options->types.n != 0;
 }
 

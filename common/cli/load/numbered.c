@@ -4,7 +4,9 @@
 #include "cli/load/numbered.h"
 
 #include "base/err.h"
+#include "cli/sheet/row_key.h"
 #include "client/client.h"
+#include "txn/name.h"
 
 #include <sys/param.h>
 
@@ -39,19 +41,47 @@ static int is_vacant(kv *db, const struct change *rows, size_t n)
 	       (reply.nitems == 0 || slice_cmp(reply.items->key, last) > 0);
 }
 
-static int refuse(struct slice key)
+static int refuse(struct slice key, const char *why)
 {
 	return err_set(KV_EDATA,
-		       "'%s' exists with another value: give each file its own "
+		       "'%s' exists, and %s: give each file its own "
 		       "--prefix, or delete the old rows with --replace",
-		       key_text(key, (char[KEY_TEXT_MAX]){0}));
+		       key_text(key, (char[KEY_TEXT_MAX]){0}), why);
 }
 
-int numbered_check(kv *db, struct request *req)
+/* The input may be the beginning of a file that was loaded earlier. */
+static int check_next(kv *db, struct slice last)
+{
+	struct buf next = {0};
+	struct request get = {.op = OP_MGET, .keys = &last, .nkeys = 1};
+	struct reply reply;
+	size_t at = last.len;
+	int r;
+
+	if (name_trailing_digits(last) < ROW_KEY_DIGITS)
+		return 0;
+	buf_append_slice(&next, last);
+	if (buf_failed(&next))
+		return err_no_memory("a key");
+	while (--at > last.len - ROW_KEY_DIGITS && next.data[at] == '9')
+		next.data[at] = '0';
+	next.data[at]++;
+	last = buf_slice(&next);
+	r = client_ask_any_type(db, &get, &reply);
+	if (r == 0 && reply.items->found)
+		r = refuse(last, "is not in the input");
+	buf_release(&next);
+	return r;
+}
+
+int numbered_check(kv *db, struct request *req, bool end)
 {
 	struct change *rows = req->changes;
 	size_t kept = 0, step = KEYS_AT_ONCE;
 	int r = req->nchanges > step ? is_vacant(db, rows, req->nchanges) : 0;
+	struct slice last = req->nchanges != 0 ? rows[req->nchanges - 1].key
+					       : slice_str("");
+	bool has_last = false;
 
 	for (size_t at = 0; r == 0 && at < req->nchanges;) {
 		struct slice keys[KEYS_AT_ONCE];
@@ -80,12 +110,15 @@ int numbered_check(kv *db, struct request *req)
 			if (old->found && !old->damaged &&
 			    (old->part ||
 			     !slice_eq(old->value, rows[at].value)))
-				return refuse(keys[i]);
+				return refuse(keys[i], "has another value");
+			has_last = old->found;
 			if (!old->found || old->damaged ||
 			    rows[at].expires_ms != 0 || old->expires_ms != 0)
 				rows[kept++] = rows[at];
 		}
 	}
+	if (r == 0 && end && has_last)
+		r = check_next(db, last);
 	if (r == 0)
 		req->nchanges = kept;
 	return MIN(r, 0);

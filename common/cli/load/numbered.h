@@ -9,7 +9,8 @@
 #include "txn/request.h"
 
 /* Drops the rows that the store has already from the request, unless they are
- * to expire. KV_EDATA: it has another value for one of their keys. */
-int numbered_check(kv *db, struct request *req);
+ * to expire. KV_EDATA: it has another value for one of their keys, or rows
+ * after those that `end` the input. */
+int numbered_check(kv *db, struct request *req, bool end);
 
 #endif

@@ -270,13 +270,17 @@ bool slice_is_word(struct slice s, const char *word)
 bool is_column_name(struct slice s)
 {
 	static const char *const names[] = {
-		"key",	   "value",	  "id",	      "uuid",	  "name",
-		"code",	   "sku",	  "email",    "data",	  "price",
-		"country", "description", "setting",  "text",	  "title",
-		"city",	   "date",	  "day",      "month",	  "year",
-		"item",	   "product",	  "category", "status",	  "amount",
-		"total",   "cost",	  "count",    "quantity", "qty",
-		"score",   "age",	  "phone"};
+		"key",	    "value",	  "id",	       "uuid",
+		"name",	    "code",	  "sku",       "email",
+		"data",	    "price",	  "country",   "description",
+		"setting",  "text",	  "title",     "city",
+		"date",	    "day",	  "month",     "year",
+		"item",	    "product",	  "category",  "status",
+		"amount",   "total",	  "cost",      "count",
+		"quantity", "qty",	  "score",     "age",
+		"phone",    "first name", "last name", "colour",
+		"color",    "department", "employee",  "question",
+		"answer"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (slice_is_word(s, names[i]))

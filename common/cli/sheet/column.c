@@ -273,8 +273,21 @@ void sheet_column_observe(struct sheet_column *c, struct slice cell,
 {
 	c->value[0] = c->value[1] = 0;
 	cell = cell_trim(cell);
-	if (cell.len == 0 || c->declared == SHEET_TEXT || is_declared_date(c))
+	if (cell.len == 0 || c->declared == SHEET_TEXT ||
+	    (is_declared_date(c) && count(c, TRAIT_DATE) != 0))
 		return;
+	if (is_declared_date(c)) {
+		char iso[DATE_TEXT_MAX];
+		struct time_span unused;
+
+		if (notation_time(cell, &unused) ||
+		    date_parse(&c->dates, cell, c->declared == SHEET_DMY,
+			       iso) != DATE_NONE)
+			c->seen[TRAIT_DATE]++;
+		else
+			c->seen[TRAIT_TEXT] += !cell_is_placeholder(cell);
+		return;
+	}
 	for (unsigned traits = observe_cell(c, cell, line); traits != 0;
 	     traits &= traits - 1)
 		c->seen[__builtin_ctz(traits)]++;
@@ -419,6 +432,12 @@ const struct sheet_column *sheet_decide(struct sheet_column *columns, size_t n,
 			c->mark = 0;
 	}
 	return NULL;
+}
+
+bool sheet_column_misfits(const struct sheet_column *c)
+{
+	return c->declared != SHEET_INFERRED && count(c, TRAIT_TEXT) != 0 &&
+	       count(c, is_declared_date(c) ? TRAIT_DATE : TRAIT_NUMBER) == 0;
 }
 
 /* ---- converting ---- */

@@ -90,6 +90,9 @@ void sheet_column_observe(struct sheet_column *c, struct slice cell,
 const struct sheet_column *sheet_decide(struct sheet_column *columns, size_t n,
 					char delimiter);
 
+/* Whether it has cells, and none of its declared type. */
+bool sheet_column_misfits(const struct sheet_column *c);
+
 enum cell_result { CELL_IS_TEXT, CELL_IS_MISSING, CELL_CONVERTED };
 
 /* Appends a JSON value only with CELL_CONVERTED. */

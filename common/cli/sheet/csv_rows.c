@@ -192,6 +192,15 @@ static bool unescape_quote(struct csv_rows *r)
 	return true;
 }
 
+/* Whether only spaces come before the end of the cell. */
+static bool ends_cell(const struct csv_rows *r, struct slice rest)
+{
+	while (rest.len != 0 && *rest.data == ' ')
+		rest = slice_from(rest, 1);
+	return rest.len != 0 && (*rest.data == r->delimiter ||
+				 *rest.data == '\n' || *rest.data == '\r');
+}
+
 /* Strict mode has stopped at `p`. */
 static int pass_quote(struct csv_rows *r, const char *p)
 {
@@ -272,7 +281,10 @@ int csv_rows_feed(struct csv_rows *r, struct slice text, size_t *used)
 		size_t done = parse(r, at, n);
 
 		*used += done;
-		if ((done < n || quote != NULL) && unescape_quote(r))
+		if ((quote != NULL ||
+		     (done < n &&
+		      !ends_cell(r, slice_of(at + done, n - done)))) &&
+		    unescape_quote(r))
 			continue;
 		if (done < n) {
 			int code = pass_quote(r, at + done);

@@ -14,7 +14,7 @@
 #define COUNT(array) (sizeof(array) / sizeof(*(array)))
 
 /* A two-digit year from here to 68 may as well be in the last century. */
-#define SHORT_YEAR_MAX 2040
+#define SHORT_YEAR_MAX 2035
 
 /* With two formats, the first has the month first. */
 static const struct date_format {
@@ -30,7 +30,10 @@ static const struct date_format {
 	{{"%Y-%m-%d"}, DAY},
 	{{"%Y/%m/%d"}, DAY},
 	{{"%Y.%m.%d"}, DAY},
+	{{"%Y%m%d"}, DAY},
 	{{"%d %b %Y"}, DAY},
+	{{"%d %bt %Y"}, DAY}, /* Sept */
+	{{"%bt %d, %Y"}, DAY},
 	{{"%d. %b %Y"}, DAY},
 	{{"%d %b, %Y"}, DAY},
 	{{"%d-%b-%Y"}, DAY},
@@ -53,6 +56,26 @@ static const struct date_format {
 
 static const char *const times[] = {"%I:%M:%S %p", "%I:%M %p", "%T", "%R"};
 
+/* Replaces the name of a zone. The caller checks the result. */
+static const char *read_zone(const char *text, char room[8])
+{
+	static const char *const zones[][2] = {
+		{"GMT", "Z"},	   {"UTC", "Z"},     {"CET", "+0100"},
+		{"CEST", "+0200"}, {"EST", "-0500"}, {"EDT", "-0400"},
+		{"CST", "-0600"},  {"CDT", "-0500"}, {"MST", "-0700"},
+		{"MDT", "-0600"},  {"PST", "-0800"}, {"PDT", "-0700"}};
+
+	for (size_t i = 0; i < COUNT(zones); i++)
+		if (strcmp(text, zones[i][0]) == 0)
+			return zones[i][1];
+	if (strncmp(text, "GMT", 3) != 0 && strncmp(text, "UTC", 3) != 0)
+		return text;
+	if (strlen(text) != strlen("GMT+1"))
+		return text + 3;
+	(void)snprintf(room, 8, "%c0%c00", text[3], text[4]);
+	return room;
+}
+
 /* Parses all that follows a date, and appends it to `iso`. */
 static bool read_time(const char *text, char *iso, size_t size)
 {
@@ -63,6 +86,7 @@ static bool read_time(const char *text, char *iso, size_t size)
 	for (size_t i = 0; i < COUNT(times); i++) {
 		struct tm tm = {0};
 		const char *rest = strptime(text, times[i], &tm);
+		char zone[8];
 		int fraction;
 
 		if (rest == NULL || *rest == ':')
@@ -71,10 +95,7 @@ static bool read_time(const char *text, char *iso, size_t size)
 				   ? 1 + (int)strspn(rest + 1, "0123456789")
 				   : 0;
 		text = rest + fraction + strspn(rest + fraction, " ");
-		/* The caller checks the zone. */
-		if (strncmp(text, "GMT", 3) == 0 ||
-		    strncmp(text, "UTC", 3) == 0)
-			text = text[3] != '\0' ? text + 3 : "Z";
+		text = read_zone(text, zone);
 		return (size_t)snprintf(iso, size, " %02d:%02d:%02d%.*s%s",
 					tm.tm_hour, tm.tm_min, tm.tm_sec,
 					fraction, rest, text) < size;
@@ -104,19 +125,22 @@ static bool read_date(const struct date_format *f, const char *format,
 	       notation_time(slice_str(iso), &unused);
 }
 
-static enum date_reading judge(const struct date_format *f, const char *text,
-			       const char *iso)
+static enum date_reading judge(const struct date_format *f, const char *format,
+			       const char *text, const char *iso)
 {
-	const char *format = f->formats[0];
-
 	if (strchr(format, 'y') != NULL &&
 	    strtol(iso, NULL, 10) >= SHORT_YEAR_MAX)
 		return DATE_DOUBTFUL;
 	if (strchr(format, 'b') != NULL)
 		return DATE_CERTAIN;
+	/* In 26/03/15, the year may be first. */
+	if (format[1] == 'd' && format[2] != '.' &&
+	    strchr(format, 'y') != NULL && strtol(text, NULL, 10) > 12)
+		return DATE_DOUBTFUL;
 	/* 2026.1.2 and 1.2.10 are versions. */
 	if (f->extent == MONTH ||
-	    (format[2] == '.' && strchr(format, 'y') != NULL) ||
+	    (format[2] == '.' && strchr(format, 'y') != NULL &&
+	     strlen(text) < 8) ||
 	    (format[1] == 'Y' && format[2] != '/' && strlen(text) < 10))
 		return DATE_DOUBTFUL;
 	return f->formats[1] != NULL ? DATE_ORDERED : DATE_CERTAIN;
@@ -142,7 +166,7 @@ enum date_reading date_parse(struct date_reader *r, struct slice cell,
 
 		if (read_date(f, f->formats[is_second], text, iso)) {
 			r->date = (unsigned char)i;
-			return judge(f, text, iso);
+			return judge(f, f->formats[is_second], text, iso);
 		}
 		/* It has this format, in the other order. */
 		if (f->formats[1] != NULL &&

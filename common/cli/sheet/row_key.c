@@ -36,5 +36,6 @@ void row_key_add(struct buf *key, struct slice cell, bool is_last)
 
 void row_key_add_number(struct buf *key, uint64_t row, bool is_last)
 {
-	buf_printf(key, "%010" PRIu64 "%s", row, is_last ? "" : ":");
+	buf_printf(key, "%0*" PRIu64 "%s", (int)ROW_KEY_DIGITS, row,
+		   is_last ? "" : ":");
 }

@@ -7,6 +7,7 @@
 #include "base/buf.h"
 
 #define ROW_KEY_NUMBER "@row"
+#define ROW_KEY_DIGITS 10u
 
 /* Takes the first name off a list with commas. After the last, list->data is
  * NULL. */

@@ -11,8 +11,9 @@
 
 /* How far a displayed total may be from the sum of the displayed cells. */
 #define ROUNDING 0.002
-/* Without a label, a sum must be exact, above this, and of three rows. */
+/* The same for a row without a label. */
 #define EXACT 1e-9
+/* Numbers up to this, such as quantities, add up by chance. */
 #define CHANCE_MAX 20
 
 int totals_init(struct totals *t, size_t columns)
@@ -39,12 +40,20 @@ static bool is_near(double sum, double value, double tolerance)
 	return fabs(sum - value) < tolerance * fabs(value);
 }
 
-/* Columns of years, prices or averages have no sums, so half suffice. */
+static bool has_cell(const struct csv_row *row, bool (*test)(struct slice))
+{
+	for (size_t i = 0; i < row->n; i++)
+		if (test(cell_trim(csv_cell(row, i))))
+			return true;
+	return false;
+}
+
+/* Columns of years, prices or averages have no sums. */
 static enum totals_verdict judge_row(const struct totals *t,
 				     const struct sheet_column *columns,
-				     struct slice key, struct slice first)
+				     const struct csv_row *row)
 {
-	size_t numbers = 0, sums = 0;
+	size_t numbers = 0, sums = 0, large = 0;
 	bool is_proven = t->group_rows > 1 || t->has_groups;
 
 	for (size_t i = 0; i < t->n; i++) {
@@ -58,24 +67,28 @@ static enum totals_verdict judge_row(const struct totals *t,
 					ROUNDING);
 		numbers += fabs(value[0]) + fabs(value[1]) > 0;
 		sums += fits;
+		large += fits &&
+			 fmax(fabs(value[0]), fabs(value[1])) > CHANCE_MAX;
 	}
-	if (sums == 0)
+	if (sums == 0 || (sums < numbers && large == 0))
 		return TOTALS_NO;
-	if (cell_is_total(key) || cell_is_total(first))
+	if (has_cell(row, cell_is_total))
 		return is_proven || 2 * sums >= numbers ? TOTALS_YES
 							: TOTALS_PERHAPS;
-	if (!cell_names_total(key) && !cell_names_total(first))
+	if (!has_cell(row, cell_names_total))
 		return TOTALS_NO;
-	if (2 * sums >= numbers)
-		return is_proven ? TOTALS_YES : TOTALS_PERHAPS;
+	if (sums == numbers)
+		return is_proven && (large != 0 || t->has_groups)
+			       ? TOTALS_YES
+			       : TOTALS_PERHAPS;
 	return is_proven ? TOTALS_PERHAPS : TOTALS_NO;
 }
 
 enum totals_verdict totals_add(struct totals *t,
 			       const struct sheet_column *columns,
-			       struct slice key, struct slice first)
+			       const struct csv_row *row)
 {
-	enum totals_verdict verdict = judge_row(t, columns, key, first);
+	enum totals_verdict verdict = judge_row(t, columns, row);
 
 	if (verdict == TOTALS_YES) {
 		t->has_groups = true;
@@ -96,11 +109,17 @@ enum totals_verdict totals_add(struct totals *t,
 	return verdict;
 }
 
+bool totals_have_trailer(const struct totals *t)
+{
+	return t->has_groups && t->group_rows != 0;
+}
+
 enum totals_verdict totals_judge_end(const struct totals *t, bool last,
 				     struct slice label)
 {
 	bool is_labelled = cell_is_total(label);
 	size_t numbers = 0, sums = 0;
+	bool has_subtotals = false; /* among the records, as in a pivot table */
 
 	for (size_t i = 0; i < t->n; i++) {
 		bool is_number = false, fits = false;
@@ -110,6 +129,9 @@ enum totals_verdict totals_judge_end(const struct totals *t, bool last,
 				last ? t->sums[k].last : t->sums[k].first;
 
 			is_number |= fabs(value) > 0;
+			has_subtotals |=
+				is_near(t->sums[k].all / 3, value, ROUNDING) ||
+				is_near(t->sums[k].all / 4, value, ROUNDING);
 			fits |= (is_labelled || fabs(value) > CHANCE_MAX) &&
 				is_near(t->sums[k].all - value, value,
 					is_labelled ? ROUNDING : EXACT);
@@ -117,13 +139,16 @@ enum totals_verdict totals_judge_end(const struct totals *t, bool last,
 		numbers += is_number;
 		sums += fits;
 	}
+	if (sums == 0 && is_labelled && has_subtotals && t->rows > 3)
+		return TOTALS_PERHAPS;
 	if (sums == 0 || t->rows < 3)
 		return TOTALS_NO;
 	if (is_labelled || label.len == 0)
 		return is_labelled || sums == numbers ? TOTALS_YES
 						      : TOTALS_PERHAPS;
 	/* A record has its own number or date. */
-	return t->rows > 3 && 2 * sums >= numbers && !cell_is_digit(*label.data)
+	return last && t->rows > 3 && 2 * sums >= numbers &&
+			       !cell_is_digit(*label.data)
 		       ? TOTALS_PERHAPS
 		       : TOTALS_NO;
 }

@@ -8,6 +8,7 @@
 #define SHEET_TOTALS_H
 
 #include "cli/sheet/column.h"
+#include "cli/sheet/csv_rows.h"
 
 enum totals_verdict { TOTALS_NO, TOTALS_PERHAPS, TOTALS_YES };
 
@@ -24,14 +25,16 @@ struct totals {
 int totals_init(struct totals *t, size_t columns); /* 0 or KV_ENOMEM */
 void totals_release(struct totals *t);
 
-/* Judges the row that the columns have just observed, by two of its cells, and
+/* Judges the row that the columns have just observed, and
  * adds it to the sums unless the verdict is TOTALS_YES. */
 enum totals_verdict totals_add(struct totals *t,
 			       const struct sheet_column *columns,
-			       struct slice key, struct slice first);
+			       const struct csv_row *row);
 /* After a row that the user has left out. */
 void totals_end_group(struct totals *t);
 
+/* After all rows: whether some follow the last total, as an average may. */
+bool totals_have_trailer(const struct totals *t);
 /* After all rows: judges the first or last, whatever its label. */
 enum totals_verdict totals_judge_end(const struct totals *t, bool last,
 				     struct slice label);

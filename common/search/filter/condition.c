@@ -12,8 +12,10 @@
 
 /* condition.keys has space for this many keys of the operand, so that its
  * slices stay valid. */
-#define KEYS_MAX 16u
+#define KEYS_MAX 20u
 #define KEY_OVERHEAD 32u
+
+#define DAY 86400
 
 /* The one-byte keys that begin each type. */
 static const char types[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11};
@@ -111,11 +113,26 @@ static struct meanings read_operand(struct condition *c, struct where_word w)
 		m.number = spellings(c, slice_from(buf_slice(&c->keys), at));
 	c->is_time = is_year(c->operand, &t) || notation_time(c->operand, &t);
 	if (c->is_time) {
+		c->time = t;
 		m.time = spellings(c, time_key(c, t.seconds, t.nanoseconds));
 		if (t.length != 0)
 			m.time.to = time_key(c, t.seconds + t.length, 0);
 	}
 	return m;
+}
+
+/* A time belongs to the day that it is written with, whatever its zone. Near
+ * the ends of a period, only its text shows that day. */
+static void add_border(struct condition *c, bool is_end)
+{
+	int64_t at = c->time.seconds + (is_end ? c->time.length : 0);
+	struct key_span border;
+
+	if (c->time.length < DAY)
+		return;
+	border.from = time_key(c, at - DAY + 1, 0);
+	border.to = time_key(c, at + DAY, 0);
+	add(&c->undecided, border);
 }
 
 static void make_number_equality(struct condition *c, const struct meanings *m)
@@ -158,6 +175,8 @@ static void make_equality(struct condition *c, const struct meanings *m)
 		make_number_equality(c, m);
 	if (c->is_time)
 		add(&c->met, m->time);
+	add_border(c, false);
+	add_border(c, true);
 	if (is_code || c->type > SCALAR_TIME)
 		add(&c->met, only(c, m->string));
 	if (is_code) {
@@ -228,6 +247,7 @@ static void make_range(struct condition *c, const struct meanings *m)
 		add_side(c, times, m->time);
 	else
 		add(&c->undecided, times);
+	add_border(c, c->op == WHERE_LE || c->op == WHERE_GT);
 	if (is_number || c->type <= SCALAR_FIGURE) {
 		add(&c->undecided, types_from(SCALAR_FIGURE, SCALAR_STRING));
 		return;
@@ -315,31 +335,45 @@ static bool has_same_digits(struct slice figure, struct slice number)
 	return at == number.len;
 }
 
+static enum truth truth_of(enum where_op op, int order)
+{
+	bool holds =
+		order == 0 ? op == WHERE_EQ || op == WHERE_LE || op == WHERE_GE
+		: order < 0
+			? op == WHERE_NE || op == WHERE_LT || op == WHERE_LE
+			: op == WHERE_NE || op == WHERE_GT || op == WHERE_GE;
+
+	return holds ? TRUTH_YES : TRUTH_NO;
+}
+
 static enum truth decide(const struct condition *c, struct slice key,
 			 struct slice json)
 {
-	bool is_string = *json.data == '"';
-	struct slice text = *key.data > SCALAR_TIME ? slice_from(key, 1)
-			    : is_string ? slice_of(json.data + 1, json.len - 2)
-					: json;
-	int order = slice_cmp(text, c->operand);
+	bool is_string = *json.data == '"', is_certain;
+	struct slice text = scalar_spelling(key);
+	struct time_span t;
 
-	if (c->op < WHERE_LT) {
-		if (order != 0 && (c->is_time && notation_is_date(text)))
-			return TRUTH_UNKNOWN;
-		if (order != 0 && scalar_is_number(first_of(c->type)) &&
-		    has_same_digits(text, c->operand))
-			return TRUTH_UNKNOWN;
-		return (order == 0) == (c->op == WHERE_EQ) ? TRUTH_YES
-							   : TRUTH_NO;
+	if (*key.data == SCALAR_TIME && c->is_time && notation_time(text, &t)) {
+		int64_t since = t.seconds + t.zone - c->time.seconds;
+
+		return truth_of(c->op,
+				since < 0 ? -1 : since >= c->time.length);
 	}
-	if (c->operand.len != 0 && !(c->is_quoted && is_string) &&
-	    !notation_is_aligned(text, c->operand))
-		return TRUTH_UNKNOWN;
-	if (order == 0)
-		return c->op == WHERE_LE || c->op == WHERE_GE ? TRUTH_YES
-							      : TRUTH_NO;
-	return (order < 0) == (c->op <= WHERE_LE) ? TRUTH_YES : TRUTH_NO;
+	if (*key.data > SCALAR_TIME)
+		text = slice_from(key, 1);
+	else if (text.len == 0)
+		text = is_string ? slice_of(json.data + 1, json.len - 2) : json;
+	if (c->op < WHERE_LT)
+		is_certain = slice_eq(text, c->operand) ||
+			     !((c->is_time && notation_is_date(text)) ||
+			       (scalar_is_number(first_of(c->type)) &&
+				has_same_digits(text, c->operand)));
+	else
+		is_certain = c->operand.len == 0 ||
+			     (c->is_quoted && is_string) ||
+			     notation_is_aligned(text, c->operand);
+	return is_certain ? truth_of(c->op, slice_cmp(text, c->operand))
+			  : TRUTH_UNKNOWN;
 }
 
 /* Whether a string fails an equality with a word by its first character. */

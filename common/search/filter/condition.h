@@ -9,6 +9,7 @@
 #define SEARCH_CONDITION_H
 
 #include "search/filter/member.h"
+#include "search/text/notation.h"
 
 #define SPANS_MAX 8u
 
@@ -34,6 +35,7 @@ struct condition {
 	uint64_t path;
 	struct slice operand; /* unescaped */
 	bool is_quoted, is_time;
+	struct time_span time;
 	int type; /* of the operand's key */
 	struct key_spans met, undecided;
 

@@ -35,8 +35,9 @@ MUST_CHECK int member_resolve_field(const struct scope *s, struct slice *field,
 				    struct buf *room);
 
 /* How to get rid of a value that cannot be compared or added. */
-#define MEMBER_REMEDY                                                       \
-	"import the column with --type, leave that value out with != or a " \
+#define MEMBER_REMEDY                                                        \
+	"import it with --type and --replace, leave that value out with != " \
+	"or a "                                                              \
 	"prefix"
 
 /* The keys from one up to, and without, another. */

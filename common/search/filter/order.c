@@ -369,7 +369,9 @@ static int offer_term(void *arg, struct slice key, struct term term)
 
 	if (*key.data == SCALAR_BLANK)
 		return 0;
-	if (!value_is_long(key))
+	if (*key.data == SCALAR_TIME) /* its spelling may be cut */
+		key.len = MIN(key.len, SCALAR_TIME_BYTES);
+	else if (!value_is_long(key))
 		key = scalar_value(key);
 	if (o->left == 0 || (o->offered >= o->wanted &&
 			     !slice_eq(value_head(key), value_head(o->key))))

@@ -9,7 +9,7 @@
 #define NUMERAL_MAX 22u /* bytes; its key must not be cut in the index */
 #define TIME_MAX 35u
 #define FIGURE_MAX 48u
-#define UNIT_LETTERS_MAX 4u
+#define UNIT_LETTERS_MAX 10u
 #define DAY 86400
 
 static bool is_digit(char c)
@@ -110,7 +110,8 @@ struct time_span notation_year(int year)
 {
 	int64_t start = month_start(year, 1);
 
-	return (struct time_span){start, 0, month_start(year, 13) - start};
+	return (struct time_span){.seconds = start,
+				  .length = month_start(year, 13) - start};
 }
 
 static bool take_zone(struct slice s, struct time_span *t)
@@ -124,7 +125,8 @@ static bool take_zone(struct slice s, struct time_span *t)
 	hours = take_number(&s, 2);
 	if (take_char(&s, ':') || s.len != 0)
 		minutes = take_number(&s, 2);
-	t->seconds -= (int64_t)sign * ((3600 * hours) + (60 * minutes));
+	t->zone = sign * ((3600 * hours) + (60 * minutes));
+	t->seconds -= t->zone;
 	return sign != 0 && hours >= 0 && hours < 24 && minutes >= 0 &&
 	       minutes < 60 && s.len == 0;
 }
@@ -202,7 +204,8 @@ static bool is_calendar_name(struct slice word)
 	for (size_t i = 0; word.len >= 3 && i < sizeof(names) / sizeof(*names);
 	     i++)
 		if (*names[i] == (*word.data | 0x20) &&
-		    (word.len == 3 || word.len == strlen(names[i])) &&
+		    (word.len == 3 || word.len == strlen(names[i]) ||
+		     is_word(word, "sept")) &&
 		    strncasecmp(names[i], word.data, word.len) == 0)
 			return true;
 	return false;
@@ -258,9 +261,31 @@ static size_t numeric_date(struct slice s)
 	return third == 2 || third == 4;
 }
 
+static bool is_name_byte(char c)
+{
+	return is_letter(c) || (signed char)c < 0;
+}
+
+static bool is_date_mark(char c)
+{
+	return c == ' ' || c == '.' || c == '-';
+}
+
+/* Like 15 Mär 2026, in any language. */
+static bool has_month_inside(struct slice s)
+{
+	size_t day = take_run(&s, is_digit).len;
+
+	return day != 0 && day <= 2 && take_run(&s, is_date_mark).len != 0 &&
+	       take_run(&s, is_name_byte).len >= 3 &&
+	       take_run(&s, is_date_mark).len != 0 &&
+	       take_run(&s, is_digit).len == 4;
+}
+
 bool notation_is_date(struct slice figure)
 {
-	return numeric_date(figure) != 0 || names_date(figure);
+	return numeric_date(figure) != 0 || names_date(figure) ||
+	       has_month_inside(figure);
 }
 
 bool notation_is_figure(struct slice text)
@@ -274,8 +299,10 @@ bool notation_is_figure(struct slice text)
 		return false;
 	if (notation_is_date(text))
 		return true;
-	/* Letters before the digits are a currency, as in CA$5. */
-	if (take_run(&before, is_letter).len != 0 && !take_char(&before, '$'))
+	/* Letters before the digits are a currency, as in CA$5 or USD 5. */
+	unit = take_run(&before, is_letter);
+	if (unit.len != 0 && !take_char(&before, '$') &&
+	    (unit.len != 3 || unit.data[2] > 'Z' || !take_char(&before, ' ')))
 		return false;
 	if (take_run(&before, is_punctuation).len > strlen("-(€ ") ||
 	    before.len != 0)
@@ -299,7 +326,7 @@ bool notation_is_aligned(struct slice a, struct slice b)
 {
 	return a.len != 0 && *a.data != '-' && *a.data != '(' &&
 	       notation_has_shape_of(a, b) && numeric_date(a) != 1 &&
-	       !names_date(a) &&
+	       !names_date(a) && !has_month_inside(a) &&
 	       (memchr(a.data, ':', a.len) == NULL ||
 		(a.data[a.len - 1] | 0x20) != 'm');
 }

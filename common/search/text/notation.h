@@ -19,6 +19,7 @@ bool notation_is_numeral(struct slice text);
 struct time_span {
 	int64_t seconds;
 	uint32_t nanoseconds;
+	int32_t zone;	/* seconds that the text is ahead of UTC */
 	int64_t length; /* of a month, day or hour in seconds; 0: an instant */
 };
 

@@ -27,6 +27,9 @@ enum scalar_type {
 	SCALAR_END,
 };
 
+/* Of a time without its spelling. */
+#define SCALAR_TIME_BYTES 10u
+
 /* A spelling begins with a NUL and one of these. */
 enum scalar_spelling {
 	SPELLING_EQUAL = 1, /* 5.00, or a time */
