@@ -255,7 +255,9 @@ static int ask_transport(kv *db, const struct request *req, struct reply *reply)
 	struct request asked = *req;
 	int r;
 
-	asked.stale_ok = asked.stale_ok || db->where.stale_ok;
+	/* Each node describes itself. */
+	asked.stale_ok =
+		asked.stale_ok || (db->where.stale_ok && asked.op != OP_INFO);
 	if (db->lock.len != 0 && !request_traits(req)->reads_only) {
 		asked.lock = db->lock;
 		asked.token = db->token;

@@ -157,3 +157,21 @@ jobs_of() {
 	assert_output --partial 'new directory'
 	refute_output --partial again
 }
+
+# bats test_tags=full
+@test "a stale dump needs no quorum, and keeps delays" {
+	in_ceph && skip 'these are clusters without Ceph'
+	for mode in masterless raft; do
+		kv_setup --nodes 3 --mode $mode
+		kv-set colour blue
+		[ $mode != raft ] || kv-queue add --delay 1h q: job
+		kv-get --dump >whole
+		last=$(kv_address n1)
+		eventually sh -c "kv-get -a $last --stale-ok --dump | cmp - whole"
+		kv-cluster down n2
+		kv-cluster down n3
+		kv-get -a "$last" --stale-ok --dump | cmp - whole
+		kv_teardown
+	done
+	grep -q due_ms whole
+}
