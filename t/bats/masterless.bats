@@ -552,7 +552,7 @@ has_copy() {
 }
 
 @test "a disconnect leaves no gap in a pipeline" {
-	start_local_cluster --mode masterless
+	start_local_cluster --mode masterless --option --allow-local
 	/usr/bin/python3 - "$port" <<-'END'
 		import socket, sys
 		client = socket.create_connection(('127.0.0.1', sys.argv[1]), 60)
