@@ -61,7 +61,7 @@ static int check_next(kv *db, struct slice last)
 	if (name_trailing_digits(last) < ROW_KEY_DIGITS)
 		return 0;
 	buf_append_slice(&next, last);
-	if (buf_failed(&next))
+	if (next.data == NULL)
 		return err_no_memory("a key");
 	while (--at > last.len - ROW_KEY_DIGITS && next.data[at] == '9')
 		next.data[at] = '0';
