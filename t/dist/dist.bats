@@ -88,7 +88,7 @@ with_ca() {
 @test "a directory, a lock, a backup and --encoding" {
 	run inside <<-'END'
 		export KV_DIR=s
-		printf 'id,fee\nfee,\200 5\n' | kv-set --bulk --format csv --key id --encoding windows-1252
+		printf 'id,fee\nfee,\200 5\n' | kv-set --bulk --format csv --key id --type fee=text --encoding windows-1252
 		printf 'sun\t\223\372\n' | kv-lock name kv-set --bulk --encoding shift_jis
 		kv-backup archive
 		kv-backup --dump archive | kv-set -d copy --bulk --format dump

@@ -149,7 +149,8 @@ static void abandoned_lookups_are_bounded_and_free_themselves(void)
 	CHECK_INT(result.status, LOOKUP_FAILED);
 	CHECK(lookup_begin("10.0.0.1", &result) == NULL);
 	CHECK_INT(result.status, LOOKUP_FOUND);
-	CHECK(child_can_look_up());
+	/* qemu-user aborts if the child of several threads starts another. */
+	CHECK(getenv("KV_TEST_EMULATED") != NULL || child_can_look_up());
 	for (int i = 0; i < LOOKUP_ABANDONED_MAX; i++)
 		sem_post(&may_answer);
 	while (count_descriptors() != descriptors)
