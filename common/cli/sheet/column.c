@@ -461,6 +461,8 @@ enum cell_result sheet_column_convert(struct sheet_column *c, struct slice cell,
 	if (!c->converts_dates || notation_time(cell, &unused) ||
 	    date_parse(&c->dates, cell, c->day_first, iso) == DATE_NONE)
 		return CELL_IS_TEXT;
-	buf_printf(json, "\"%s\"", iso);
+	buf_append_char(json, '"');
+	buf_append_str(json, iso);
+	buf_append_char(json, '"');
 	return CELL_CONVERTED;
 }

@@ -158,6 +158,7 @@ static void dates_read_back_in_every_convention(void)
 		CHECK_DATE("%a %b %e %T UTC %Y", true, "%F %T");
 		CHECK_DATE("%d/%b/%Y:%T -0500", true, "%F %T-0500");
 		CHECK_DATE("%d/%m/%Y %T.25 GMT", true, "%F %T.25Z");
+		CHECK_DATE("%a %b %d %T -0330 %Y", true, "%F %T-0330");
 		CHECK_DATE("%b %Y", true, "%Y-%m");
 	}
 	CHECK(!date_parse(&r, slice_str("29.02.2026"), true, iso));
