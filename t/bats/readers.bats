@@ -117,26 +117,31 @@ orders() {
 	release
 }
 
+is_stopped() { ! grep -qv '^[0-9]* ([^)]*) T' "/proc/$1/task/"*/stat; }
+
+# A running server would notice, and replace the file by a copy of the open one.
+check_without() {
+	kill -STOP "$(owner)"
+	eventually is_stopped "$(owner)"
+	mv "$1" aside
+	run kv-serve --check
+	mv aside "$1"
+	kill -CONT "$(owner)"
+	assert_failure 65
+	assert_output --partial 'is missing the file'
+}
+
 # bats test_tags=full
 @test "--check finds a missing segment beside any server" {
 	for i in 1 2 3; do head -c 900000 /dev/urandom | kv-set "report$i" -; done
 	segments=(s/*.log)
 	hold true
-	mv "${segments[0]}" aside
-	run -65 kv-serve --check
-	assert_output --partial 'is missing the file'
-	mv aside "${segments[0]}"
+	check_without "${segments[0]}"
 	release
 	kv-serve -b --port 0 3>&-
 	servers+=("$(owner)")
 	kv-serve --check
-	# A running server may copy the open file, and then the store is sound.
-	kill -STOP "${servers[-1]}"
-	rm "${segments[0]}"
-	run kv-serve --check
-	kill -CONT "${servers[-1]}"
-	assert_failure 65
-	assert_output --partial 'is missing the file'
+	check_without "${segments[0]}"
 }
 
 @test "damage beside a server is named by --check, and a reader asks the server" {
