@@ -77,6 +77,17 @@ refused() {
 	refused '$0' --arg q: sh -c -e 'gzip "$1"'
 }
 
+@test "a shell's script is code even if it is one word" {
+	add a
+	refused --embed --arg q: sh -c './{}'
+	refused --embed --arg q: env A=1 /bin/bash -eu -c '{.}'
+	refused --embed -I @ q: sh -c bin/@
+	run -0 kv-queue work --arg q: true gzip -c 'in/{}'
+	add 'echo one'
+	run -0 kv-queue work --arg q: sh -c {}
+	assert_output one
+}
+
 accepted() {
 	add a
 	run -0 kv-queue work --arg q: true "$@"

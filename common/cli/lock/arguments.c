@@ -1,14 +1,17 @@
 /*
  * arguments.c - puts a job into its command's arguments, for --arg and -I.
  *
- * The checks know no program's name. They go by the shape of an argument: one
- * that could be a script may be given to any interpreter.
+ * The checks go by the shape of an argument: one that could be a script may be
+ * given to any interpreter. Only "sh -c ./{}" has the same shape as
+ * "gzip -c ./{}", and there the system's list of login shells decides.
  */
 #include "cli/program.h"
 
 #include "cli/lock/parts.h"
 
+#include <assert.h>
 #include <regex.h>
+#include <unistd.h>
 
 /* For all arguments together. Linux allows 128 KiB for one. */
 #define ARGUMENTS_MAX (120u << 10)
@@ -80,10 +83,9 @@ static const char *find(const char *pattern, const char *word)
 {
 	regmatch_t found;
 	regex_t compiled;
-	int r;
+	int r = regcomp(&compiled, pattern, REG_EXTENDED);
 
-	if (regcomp(&compiled, pattern, REG_EXTENDED) != 0)
-		abort(); /* the patterns are constant, and small */
+	assert(r == 0); /* the patterns are constant, and small */
 	r = regexec(&compiled, word, 1, &found, 0);
 	regfree(&compiled);
 	return r == 0 ? word + found.rm_so : NULL;
@@ -140,12 +142,26 @@ static int check_own_braces(const struct each *each, char *const *argv)
 	return r;
 }
 
-static int check_word(const struct each *each, const char *word, bool is_script)
+static bool is_shell(const char *word)
+{
+	const char *shell;
+
+	while ((shell = getusershell()) != NULL &&
+	       strcmp(basename(shell), basename(word)) != 0)
+		;
+	endusershell();
+	return shell != NULL;
+}
+
+enum word_role { WORD_PLAIN, WORD_AFTER_C, WORD_SHELL_SCRIPT };
+
+static int check_word(const struct each *each, const char *word,
+		      enum word_role role)
 {
 	struct slice job = slice_str("");
 	const char *mark = each->placeholder != NULL ? each->placeholder : "{}";
 	const char *rest = word;
-	bool has_code = false;
+	bool has_code = role == WORD_SHELL_SCRIPT && strcmp(word, mark) != 0;
 	char why[ERR_TEXT_MAX];
 
 	if (strcmp(mark, "{}") == 0 && find(OTHER_PLACEHOLDERS, word) != NULL)
@@ -160,9 +176,9 @@ static int check_word(const struct each *each, const char *word, bool is_script)
 		size_t len = match(each, rest, &job);
 
 		has_code |=
-			len == 0 &&
-			(strchr(SCRIPT_CHARACTERS, *rest) != NULL ||
-			 (is_script && strchr(SHELL_OPERATORS, *rest) != NULL));
+			len == 0 && (strchr(SCRIPT_CHARACTERS, *rest) != NULL ||
+				     (role == WORD_AFTER_C &&
+				      strchr(SHELL_OPERATORS, *rest) != NULL));
 		rest += len != 0 ? len : 1;
 	}
 	if (!has_code || each->embeds || !has_placeholder(each, word))
@@ -196,7 +212,8 @@ static int check_script_name(const struct each *each, char *const *script,
 
 int arguments_check(const struct each *each, char *const *argv)
 {
-	bool is_appended = !any_has_placeholder(each, argv), is_script = false;
+	bool is_appended = !any_has_placeholder(each, argv), has_shell = false;
+	enum word_role role = WORD_PLAIN;
 	int r;
 
 	if (each->as_argument && each->as_input)
@@ -214,11 +231,16 @@ int arguments_check(const struct each *each, char *const *argv)
 				     "or write env before it");
 	r = check_own_braces(each, argv);
 	while (r == 0 && *++argv != NULL) {
-		r = check_word(each, *argv, is_script);
-		if (r == 0 && is_script)
+		r = check_word(each, *argv, role);
+		if (r == 0 && role != WORD_PLAIN)
 			r = check_script_name(each, argv, is_appended);
-		is_script = (is_script && **argv == '-') ||
-			    find(SCRIPT_OPTION, *argv) != NULL;
+		has_shell |= is_shell(argv[-1]);
+		if (find(SCRIPT_OPTION, *argv) != NULL) {
+			role = has_shell ? WORD_SHELL_SCRIPT : WORD_AFTER_C;
+		} else if (role != WORD_PLAIN && **argv != '-') {
+			role = WORD_PLAIN;
+			has_shell = false;
+		}
 	}
 	return r;
 }
