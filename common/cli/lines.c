@@ -33,14 +33,17 @@ static size_t own_escape(const char *p, const char *end)
 		       : 0;
 }
 
-/* As in C:\temp, but not in the YAML "a:\n  b". */
+/* A:, B: and Q: label paragraphs more often than drives. */
+#define DRIVE_LETTERS "CDEFGHIJKLMNOPRSTUVWXYZcde"
+
+/* As in C:\temp, but not in the YAML "c:\n  b". */
 static bool follows_drive(struct slice text, const char *p)
 {
 	size_t at = (size_t)(p - text.data);
 
 	return at >= 2 && p[-1] == ':' &&
-	       (isupper((unsigned char)p[-2]) ||
-		(p[-2] >= 'c' && p[-2] <= 'e')) &&
+	       memchr(DRIVE_LETTERS, p[-2], sizeof(DRIVE_LETTERS) - 1) !=
+		       NULL &&
 	       (at == 2 ||
 		((signed char)p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
 		 p[-3] != '\\' && p[-3] != '_')) &&

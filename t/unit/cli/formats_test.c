@@ -336,6 +336,8 @@ static void unescaped_input_is_refused(void)
 	      "line 1 of f: the input looks unescaped at '\\t'");
 	FAILS(AS(TSV), "a\t1\nb\tx\\by\n", "--format raw");
 	FAILS(AS(TSV), "a\t{\"t\":\"1\\n2\"}\n", "invalid JSON");
+	READS(AS(TSV), "a\tQ:\\nwhat\\nPlan A:\\tgo\n",
+	      "a=Q:\\nwhat\\nPlan A:\\tgo|");
 	READS(AS(TSV), "a\tC:\\tx\\001\\002\n", "a=C:\\tx\\001\\002|");
 	READS(AS(TSV), "a\tC:\\\\temp x:\\n  y: 1\\ny:\\n\\001\n",
 	      "a=C:\\\\temp x:\\n  y: 1\\ny:\\n\\001|");
