@@ -277,6 +277,22 @@ keeps() {
 	import --force <<<$'id,n\n1,2\n1,3'
 }
 
+@test "a sheet of words needs a header that differs from its rows" {
+	for rows in 'Ann,York,tea|Bo,Bath,rye' 'Ann,1990,York|Bo,1985,Bath' 'Ann,York,tea'; do
+		run -65 kv-set --bulk --format csv <<<"${rows//|/$'\n'}"
+		assert_output --partial --header
+	done
+	[ ! -e s ]
+	for rows in 'wer,wo,was|Ann,York,tea' 'Host,Role,Owner|web1,front,Ann' \
+		'Wer,Post,Ort|Ann,a@b.org,York' 'A_b,C,D|Ann,York,tea' \
+		'Land,2025,2026|Peru,12,13' 'Name,Ort,Sorte|Ann,York,Tee'; do
+		kv-set --bulk --format csv --replace r: -p r: <<<"${rows//|/$'\n'}"
+		assert_equal "$(kv-get -c -p r:)" 1
+	done
+	kv-set --bulk --format csv --key @row -p w: <<<$'Wer,Wo,Was\nAnn,York,Tee'
+	assert_equal "$(kv-get -c -p w:)" 1
+}
+
 @test "negative amounts and line ends survive --csv, and formulas do not" {
 	for value in -1,200.50 '-$5.00' '-12,50 €' '-5 EUR' $'a\r\nb'; do
 		kv-set -- k "$value"

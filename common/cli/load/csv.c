@@ -107,6 +107,11 @@ static int begin(struct source *s, struct csv *c)
 	r = csv_header_take(s, &c->header, &c->rows.row);
 	if (r == 0 && (c->layout.is_guess || key_is_position(s, &c->header)))
 		r = csv_header_doubt(s, &c->header, c->layout.header_has_data);
+	if (r == 0 && c->layout.header_is_plain)
+		return source_fail(s, KV_EDATA,
+				   "this row may be a header or a record: add "
+				   "--key @row if it is the header, or else "
+				   "name the columns with --header");
 	return r;
 }
 

@@ -376,11 +376,61 @@ static unsigned char kind_of(struct slice cell)
 	return KIND_TEXT;
 }
 
+enum {
+	STYLE_DIGIT = 1,
+	STYLE_AT = 2,
+	STYLE_CAPITAL = 4,
+	STYLE_UNDERSCORE = 8,
+	STYLE_YEAR = 16,
+};
+
+static unsigned char style_of(struct slice cell)
+{
+	unsigned style = 0;
+	size_t digits = 0;
+
+	for (size_t i = 0; i < cell.len; i++) {
+		digits += cell_is_digit(cell.data[i]);
+		style |= cell.data[i] == '@'   ? STYLE_AT
+			 : cell.data[i] == '_' ? STYLE_UNDERSCORE
+			 : isupper((unsigned char)cell.data[i]) ? STYLE_CAPITAL
+								: 0;
+	}
+	if (cell.len == 4 && digits == 4 && *cell.data <= '2')
+		style |= STYLE_YEAR;
+	return (unsigned char)(style | (digits != 0 ? STYLE_DIGIT : 0));
+}
+
+/* The styles that some filled cell of a column has, and that some lacks. */
+struct column_style {
+	unsigned char has, lacks;
+};
+
+/* Whether a cell is a usual name, or is written unlike all cells below it. */
+static bool stands_out(const struct csv_row *row,
+		       const struct column_style *below)
+{
+	unsigned lacking = 0, own = 0, all = 0;
+
+	for (size_t i = 0; i < row->n; i++) {
+		unsigned style = style_of(csv_cell(row, i));
+
+		if (is_column_name(csv_cell(row, i)))
+			return true;
+		lacking |= below[i].has & ~below[i].lacks & ~style;
+		own |= style & below[i].lacks & ~below[i].has;
+		all |= style;
+	}
+	return (lacking & ~(all & STYLE_CAPITAL) &
+		~(unsigned)STYLE_UNDERSCORE) != 0 ||
+	       (own & (STYLE_UNDERSCORE | STYLE_YEAR)) != 0;
+}
+
 /* What the row at trial.header is, to judge by the rows below it. */
 struct first_row {
 	size_t end;
 	int votes;
-	bool has_data;
+	bool has_data, stands_out;
 	bool heads_pairs; /* it is a header, although it has only two cells */
 	bool tops_values; /* it has text above many numbers or dates */
 	bool has_names;	  /* those of --header */
@@ -444,6 +494,7 @@ static int classify_first_row(const struct sample *sample,
 	const struct csv_dialect dialect = {t->delimiter, PAD_CELLS,
 					    sample->unquoted};
 	unsigned char below[CSV_COLUMNS_MAX + 1] = {0};
+	struct column_style styles[CSV_COLUMNS_MAX + 1] = {0};
 	struct csv_rows first = {0}, rows = {0};
 	bool recurs = false;
 	unsigned n = 0;
@@ -462,6 +513,10 @@ static int classify_first_row(const struct sample *sample,
 				struct slice cell = csv_cell(&rows.row, i);
 
 				below[i] |= kind_of(cell);
+				if (kind_of(cell) != 0) {
+					styles[i].has |= style_of(cell);
+					styles[i].lacks |= ~style_of(cell);
+				}
 				same += cell.len != 0 &&
 					slice_eq(cell, csv_cell(&first.row, i));
 			}
@@ -470,6 +525,7 @@ static int classify_first_row(const struct sample *sample,
 		}
 		vote(&first.row, below, names, out);
 		out->has_data |= recurs && out->votes < 2;
+		out->stands_out = stands_out(&first.row, styles);
 		out->heads_pairs = heads_pairs(&first.row, below, n);
 		out->tops_values =
 			n >= 3 && is_typed(below[1]) &&
@@ -649,6 +705,9 @@ static int guess_sheet(struct source *s, struct sample *sample,
 	*best = t;
 	out->is_guess = true;
 	out->header_has_data = first.has_data;
+	out->header_is_plain = !has_key && s->options->types.n == 0 &&
+			       s->options->value_column == NULL &&
+			       first.votes <= 0 && !first.stands_out;
 	return 0;
 }
 

@@ -13,6 +13,7 @@ struct csv_layout {
 	bool has_header;
 	bool is_guess;	      /* no name has identified that */
 	bool header_has_data; /* a cell is like those below it */
+	bool header_is_plain; /* no cell is a name, or unlike those below it */
 	bool numbers_rows;    /* it is a sheet, and no --key was given */
 };
 
