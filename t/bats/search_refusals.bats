@@ -89,6 +89,9 @@ texts() {
 	prints '1.1 1 1.10 1 2.50 1' --count-by x
 	prints o:3 -w x=2.5
 	refuses 'trailing zeros' -w x=1.1
+	texts 3.9 3.10 3.11
+	refuses 'trailing zeros' -w x=3.1
+	prints o:1 -w x=3.9
 }
 
 @test "a value that cannot be compared or added is named, unless it is left out" {

@@ -12,7 +12,7 @@
 
 /* condition.keys has space for this many keys of the operand, so that its
  * slices stay valid. */
-#define KEYS_MAX 20u
+#define KEYS_MAX 48u
 #define KEY_OVERHEAD 32u
 
 #define DAY 86400
@@ -135,6 +135,20 @@ static void add_border(struct condition *c, bool is_end)
 	add(&c->undecided, border);
 }
 
+/* Amounts all have the same number of decimals; versions do not. */
+static void add_versions(struct condition *c, size_t last_digit)
+{
+	struct slice text = extend(c, c->operand, "", 0);
+	char *digit = c->keys.data + c->keys.len - text.len + last_digit;
+
+	for (*digit = '1'; *digit <= '9'; ++*digit) {
+		size_t at = c->keys.len;
+
+		(void)scalar_of_number(&c->keys, text);
+		add(&c->own, only(c, slice_from(buf_slice(&c->keys), at)));
+	}
+}
+
 static void make_number_equality(struct condition *c, const struct meanings *m)
 {
 	struct slice value = m->number.from;
@@ -149,11 +163,15 @@ static void make_number_equality(struct condition *c, const struct meanings *m)
 			     NULL) >
 		    d.exponent) {
 		c->suspicion = SUSPECT_VERSION;
-		c->own = only(c, value);
-		c->other = (struct key_span){c->own.to, codes};
+		c->other = (struct key_span){only(c, value).to, codes};
+		if (d.last == c->operand.data + c->operand.len - 1 &&
+		    d.last != c->operand.data && d.last[-1] == '.')
+			add_versions(c, c->operand.len - 1);
+		else
+			add(&c->own, only(c, value));
 	} else {
 		c->suspicion = SUSPECT_NOTATION;
-		c->own = c->met.list[0];
+		add(&c->own, c->met.list[0]);
 		c->other = (struct key_span){codes, m->number.to};
 	}
 }
@@ -181,18 +199,20 @@ static void make_equality(struct condition *c, const struct meanings *m)
 		add(&c->met, only(c, m->string));
 	if (is_code) {
 		c->suspicion = SUSPECT_NOTATION;
-		c->own = c->met.list[0];
+		add(&c->own, c->met.list[0]);
 		c->other = m->number;
 	} else if (m->number.from.len != 0 || c->is_time) {
 		add(&c->undecided, types_from(SCALAR_FIGURE, SCALAR_FIGURE));
 	}
 	if (c->type == SCALAR_TIME) { /* dates may be serial numbers */
 		c->suspicion = SUSPECT_NOTATION;
-		c->own = types_from(SCALAR_TIME, SCALAR_STRING);
+		c->own = (struct key_spans){
+			1, {types_from(SCALAR_TIME, SCALAR_STRING)}};
 		c->other = types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE);
 	} else if (c->type == SCALAR_FIGURE && c->undecided.n == 0) {
 		c->suspicion = SUSPECT_NOTATION;
-		c->own = types_from(SCALAR_FIGURE, SCALAR_STRING);
+		c->own = (struct key_spans){
+			1, {types_from(SCALAR_FIGURE, SCALAR_STRING)}};
 		c->other = types_from(SCALAR_NEGATIVE, SCALAR_TIME);
 	}
 }
@@ -402,7 +422,7 @@ static enum truth test_value(struct condition *c, struct slice json,
 		return TRUTH_NO;
 	key = buf_slice(room);
 	if (!condition_is_settled(c)) {
-		c->has_own |= span_has(c->own, key);
+		c->has_own = c->has_own || spans_have(&c->own, key);
 		c->has_other |= span_has(c->other, key);
 	}
 	if (spans_have(&c->undecided, key))
@@ -467,18 +487,18 @@ int condition_conclude(struct condition *c, const struct scope *s)
 	r = 0;
 	if (s->scan == NULL && c->suspicion != SUSPECT_NOTHING)
 		r = sees_span(c, s, c->other, &c->has_other);
-	if (r == 0 && s->scan == NULL && c->has_other)
-		r = sees_span(c, s, c->own, &c->has_own);
+	for (size_t i = 0;
+	     r == 0 && s->scan == NULL && c->has_other && i < c->own.n; i++)
+		r = sees_span(c, s, c->own.list[i], &c->has_own);
 	if (r != 0 || !c->has_other ||
 	    c->has_own != (c->suspicion == SUSPECT_VERSION))
 		return r;
 	return err_set(
 		KV_EDATA, "cannot decide '%s': %s", key_text(c->written, shown),
 		c->suspicion == SUSPECT_VERSION
-			? "the member has that number with and without "
-			  "trailing "
-			  "zeros; quote the value to compare text, or use <= "
-			  "and >= for both"
+			? "the member has numbers with and without trailing "
+			  "zeros, like versions; quote the value to compare "
+			  "text, or use <= and >= to compare numbers"
 		: c->type == SCALAR_TIME
 			? "the member has numbers, and no dates"
 		: c->type == SCALAR_FIGURE

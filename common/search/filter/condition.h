@@ -11,7 +11,7 @@
 #include "search/filter/member.h"
 #include "search/text/notation.h"
 
-#define SPANS_MAX 8u
+#define SPANS_MAX 9u
 
 struct key_spans {
 	size_t n;
@@ -25,7 +25,7 @@ enum truth { TRUTH_NO, TRUTH_UNKNOWN, TRUTH_YES };
 enum suspicion {
 	SUSPECT_NOTHING,
 	SUSPECT_NOTATION, /* week=9, if a week is 09 and none is 9 */
-	SUSPECT_VERSION,  /* v=1.1, if there are both 1.1 and 1.10 */
+	SUSPECT_VERSION,  /* v=1.1, if there is 1.10, and one of 1.1 to 1.9 */
 };
 
 struct condition {
@@ -41,7 +41,8 @@ struct condition {
 
 	/* The keys in another notation than the operand's, and in its own. */
 	enum suspicion suspicion;
-	struct key_span other, own;
+	struct key_span other;
+	struct key_spans own;
 
 	/* What the values that the query may see have shown. */
 	bool has_member, has_other, has_own;
