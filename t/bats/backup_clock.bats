@@ -47,3 +47,18 @@ is_after() {
 	kv-backup -d s archive
 	kv-backup --dump --at @$moment archive | grep '"value":"wanted"'
 }
+
+@test "--choice selects one of the states that a position has had" {
+	kv-set -d s k first
+	cp -a s older
+	kv-set -d s k second
+	kv-backup -d s archive
+	rm -r s
+	mv older s
+	kv-set -d s k other
+	kv-backup -d s --base archive
+	run -2 kv-backup --dump --at 2 archive
+	assert_output --regexp 'choice 1 .*choice 2 '
+	kv-backup --dump --at 2 --choice 1 archive | grep '"value":"second"'
+	kv-backup --dump --at 2 --choice 2 archive | grep '"value":"other"'
+}

@@ -222,6 +222,23 @@ print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
 	assert_output --partial 'was restarted or replaced during the copy'
 }
 
+is_linked() { redis-cli -s replica.sock info replication | grep -q "master_link_status:$1"; }
+
+@test "a replica that has lost its master is copied only with --force" {
+	host=127.$((1 + ($$ >> 16))).$(($$ >> 8 & 255)).$(($$ & 255))
+	start_redis master --save '' --port 16379 --bind "$host" --repl-diskless-sync-delay 0
+	redis-cli -s master.sock set k v
+	start_redis replica --save '' --replicaof "$host" 16379
+	eventually is_linked up
+	redis-cli -s master.sock shutdown nosave
+	eventually is_linked down
+	run -65 kv-set -d s --bulk --from-redis unix:replica.sock
+	assert_output --partial 'lost its master'
+	[ ! -e s ]
+	kv-set -d s --bulk --force --from-redis unix:replica.sock
+	assert_equal "$(kv-get -d s k)" v
+}
+
 @test "a Sentinel and a replica that has not synchronised are refused" {
 	start_redis sentinel --sentinel
 	run -69 kv-set -d s --bulk --from-redis unix:sentinel.sock

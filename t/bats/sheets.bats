@@ -261,6 +261,18 @@ keeps() {
 	assert_output --regexp '0000001000.*--replace'
 }
 
+@test "of two sheets that reach a server at once, only one is stored" {
+	unset KV_DIR
+	start_server
+	seq -f 'York,%g' 20000 | sed '1i city,n' >a.csv
+	sed s/York/Hull/ a.csv >b.csv
+	for round in 1 2 3; do
+		run -123 xargs -P 2 -n 1 kv-set --bulk -p "$round:" <<<'a.csv b.csv'
+		assert_output --partial --replace
+		assert_equal "$(kv-search -p "$round:" --count-by city | cut -f 2)" 20000
+	done
+}
+
 @test "no row is lost to a duplicate key, a stray quote or a missing header" {
 	run -65 import < <(echo id,n; seq -f %.0f,1 510000; echo 1,2)
 	assert_output --regexp "line 510002 .*duplicate key '1'"

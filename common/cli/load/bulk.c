@@ -342,6 +342,9 @@ static int store_batch(struct load *l, bool is_last)
 			       : client_ask(l->db, &req, &reply);
 	if (r == 0)
 		l->stored += l->batch.count - is_dividing(l);
+	if (r == KV_ECONDITION && reader_numbers_rows(l->reader) &&
+	    reply.count < req.nchanges)
+		return numbered_refuse_race(req.changes[reply.count].key);
 	return r == KV_ECONDITION ? condition_failed(l, reply.count) : r;
 }
 

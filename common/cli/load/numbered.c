@@ -74,6 +74,26 @@ static int check_next(kv *db, struct slice last)
 	return r;
 }
 
+/* Another import may pass the same check before either writes, and then has the
+ * same first new row. A masterless cluster has neither queues nor conditions.
+ */
+static int require_absent(kv *db, struct change *row)
+{
+	bool has_conditions = false;
+	int r = row != NULL && !client_is_embedded(db)
+			? client_has_queues(db, &has_conditions)
+			: 0;
+
+	if (r == 0 && has_conditions)
+		row->condition = KV_IF_ABSENT;
+	return r;
+}
+
+int numbered_refuse_race(struct slice key)
+{
+	return refuse(key, "was stored during this import");
+}
+
 int numbered_check(kv *db, struct request *req, bool end)
 {
 	struct change *rows = req->changes;
@@ -81,6 +101,7 @@ int numbered_check(kv *db, struct request *req, bool end)
 	int r = req->nchanges > step ? is_vacant(db, rows, req->nchanges) : 0;
 	struct slice last = req->nchanges != 0 ? rows[req->nchanges - 1].key
 					       : slice_str("");
+	struct change *first_new = r == 1 ? rows : NULL;
 	bool has_last = false;
 
 	for (size_t at = 0; r == 0 && at < req->nchanges;) {
@@ -112,6 +133,8 @@ int numbered_check(kv *db, struct request *req, bool end)
 			     !slice_eq(old->value, rows[at].value)))
 				return refuse(keys[i], "has another value");
 			has_last = old->found;
+			if (!old->found && !old->damaged && first_new == NULL)
+				first_new = &rows[kept];
 			if (!old->found || old->damaged ||
 			    rows[at].expires_ms != 0 || old->expires_ms != 0)
 				rows[kept++] = rows[at];
@@ -121,5 +144,5 @@ int numbered_check(kv *db, struct request *req, bool end)
 		r = check_next(db, last);
 	if (r == 0)
 		req->nchanges = kept;
-	return MIN(r, 0);
+	return r < 0 ? r : require_absent(db, first_new);
 }

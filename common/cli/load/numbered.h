@@ -13,4 +13,7 @@
  * after those that `end` the input. */
 int numbered_check(kv *db, struct request *req, bool end);
 
+/* KV_EDATA, if the request then fails its condition at that key. */
+int numbered_refuse_race(struct slice key);
+
 #endif
