@@ -502,6 +502,9 @@ static int attempt(struct capture *c, size_t nth)
 	if (c->db != NULL && !c->heard && !c->archive_failed &&
 	    (r == KV_EUSAGE || r == KV_EPERM || r == KV_EDATA))
 		r = fall_back(c, r);
+	if (r >= 0 && c->heard && resume_point(c) != NULL &&
+	    !c->recorder.in_base)
+		client_feed_confirm(c->db, resume_point(c)->version);
 	kv_close(c->db);
 	c->db = NULL;
 	return r;

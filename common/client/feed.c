@@ -189,6 +189,12 @@ int client_feed(kv *db, struct slice cursor, size_t first, client_chunk_fn *fn,
 	return code;
 }
 
+void client_feed_confirm(kv *db, uint64_t version)
+{
+	if (client_is_embedded(db))
+		feed_note_backup(embedded_store(client_transport(db)), version);
+}
+
 size_t client_feed_sources(kv *db)
 {
 	return client_is_embedded(db)

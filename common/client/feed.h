@@ -20,6 +20,9 @@ typedef int client_chunk_fn(void *arg, const struct feed_header *h,
 int client_feed(kv *db, struct slice cursor, size_t first, client_chunk_fn *fn,
 		void *arg);
 
+/* See feed_note_backup(). A server keeps its history by size instead. */
+void client_feed_confirm(kv *db, uint64_t version);
+
 /* The number of servers to choose from; 1 for a store in this process. */
 size_t client_feed_sources(kv *db);
 

@@ -74,6 +74,10 @@ void feed_close(struct store_feed *f, struct store *s);
 MUST_CHECK int feed_step(struct store_feed *f, struct store *s, struct buf *out,
 			 bool *more);
 
+/* An archive on disk has all up to that version. Programs without a server then
+ * keep the log after it for the next backup, and give up what is before. */
+void feed_note_backup(struct store *s, uint64_t version);
+
 /* Whether about a chunk has been written since the feed was last current. */
 bool feed_has_backlog(const struct store_feed *f, const struct store *s);
 

@@ -127,3 +127,24 @@ is_current() {
 	kv-backup --prune --keep 0s there
 	[ ! -e there/000000000001.base ]
 }
+
+@test "a backup that fails gives up no history" {
+	overwrite() {
+		for _ in {1..12}; do head -c 900000 /dev/urandom | kv-set -d s report -; done
+	}
+	small_disk
+	mount -o remount,size=40m disk
+	kv-set -d s price 1
+	kv-backup -d s disk/archive
+	kv-set -d s price monday
+	overwrite
+	fill_disk
+	truncate -s -200K disk/filler
+	run -74 kv-backup -d s disk/archive
+	rm disk/filler
+	kv-set -d s price tuesday
+	overwrite
+	run -0 kv-backup -d s disk/archive
+	assert_output ''
+	assert_equal "$(kv-backup --log price disk/archive | cut -f 4 | xargs)" '1 monday tuesday'
+}

@@ -581,8 +581,7 @@ static int parse_cursor(struct slice after, struct feed_position *p)
 	return slice_eq(after, slice_str(again)) ? 0 : invalid_cursor();
 }
 
-/* Programs without a server then keep the log that the next backup needs. */
-static void note_backup(struct store *s, uint64_t version)
+void feed_note_backup(struct store *s, uint64_t version)
 {
 	if (s->history.backed_up == version + 1)
 		return;
@@ -618,7 +617,7 @@ int feed_open(struct store_feed **out, struct store *s, uint64_t id,
 	};
 	store_note_reader(s);
 	if (store_is_snapshot(s) && s->history.backed_up == 0)
-		note_backup(s, end_version(s)); /* writers do not wait */
+		feed_note_backup(s, end_version(s)); /* writers do not wait */
 	r = names_key ? begin_fetch(f, s, after) : 0;
 	if (r == 0)
 		*out = f;
@@ -708,8 +707,6 @@ int feed_step(struct store_feed *f, struct store *s, struct buf *out,
 		h.at.version = f->version;
 	feed_header_encode(chunk, &h);
 	buf_advance(out, FEED_HEADER + w.used);
-	if ((h.flags & FEED_CURRENT) && s->duties.is_program)
-		note_backup(s, f->at.version);
 	*more = !(h.flags & (FEED_CURRENT | FEED_ITEM_ENDS)) &&
 		!(phase == AWAITS && f->phase == AWAITS) &&
 		!(f->phase == SEEKS && f->at.version > committed(s));
