@@ -284,8 +284,7 @@ struct catching_up {
 	client_change_fn *fn;
 	void *arg;
 	uint64_t goal;
-	uint64_t position; /* of the last change, */
-	bool has_cursor;   /* and whether it had one */
+	struct buf cursor; /* of the last change */
 	bool done;
 };
 
@@ -296,12 +295,13 @@ static int until_goal(void *arg, const struct reply *change, bool last)
 
 	if (change == NULL)
 		return c->fn(c->arg, NULL, last);
-	if (change->change != KV_CHANGE_NONE || !c->has_cursor ||
-	    change->version != c->position)
+	if (change->change != KV_CHANGE_NONE || change->cursor.len == 0 ||
+	    !slice_eq(change->cursor, buf_slice(&c->cursor)))
 		r = c->fn(c->arg, change, last);
-	c->position = change->version;
-	c->has_cursor = change->cursor.len != 0;
-	c->done = r == 0 && c->has_cursor && change->change == KV_CHANGE_NONE &&
+	buf_clear(&c->cursor);
+	buf_append_slice(&c->cursor, change->cursor);
+	c->done = r == 0 && change->cursor.len != 0 &&
+		  change->change == KV_CHANGE_NONE &&
 		  change->version >= c->goal;
 	return c->done ? 1 : r;
 }
@@ -353,6 +353,7 @@ int client_follow(kv *db, const struct kv_follow *what,
 		if (r == 0)
 			r = follow(db, what, f);
 	}
+	buf_release(&c.cursor);
 	return c.done ? 0 : r;
 }
 

@@ -139,9 +139,12 @@ static void settle(const struct store *from, struct segment *seg)
 	if (manifest_decode(seg->base + SEGMENT_MANIFEST_AT, seg->seed, &m,
 			    NULL, NULL))
 		seg->manifest = m.number;
+	seg->bad_seal =
+		!bytes_all_zero(seg->base + SEGMENT_SEAL_AT, SEGMENT_BLOCK);
 	if (codec_seal(seg->format, seg->base + SEGMENT_SEAL_AT, &seal,
 		       seg->seed) &&
 	    seal.end <= seg->mapped) {
+		seg->bad_seal = false;
 		seg->next = seal.next;
 		seg->next_manifest = seal.next_manifest;
 		seg->state = seal.open ? SEGMENT_OPEN : SEGMENT_SEALED;
@@ -556,7 +559,10 @@ int salvage_scan(struct salvage *v)
 		settle(from, seg);
 	}
 	/* After an interrupted copy, obsolete segments may be needed. */
-	r = store_check_files(from) == 0 ? store_drop_obsolete(from, NULL) : 0;
+	if (store_check_files(from) != 0)
+		r = 0;
+	else if ((r = store_check_ends(from)) == 0)
+		r = store_drop_obsolete(from, NULL);
 	if (r == KV_EFORMAT)
 		salvage_say(v, "the files are from two copies of a store: "
 			       "deleted keys may return");

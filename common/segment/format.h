@@ -49,8 +49,8 @@ struct segment_header {
 	uint64_t prev_number;  /* segment that the log left for this; 0: none */
 	uint64_t prev_end;     /* and the offset where that one ends */
 	uint64_t started_ms;   /* wall clock */
-	/* Of replicated stores; they share a place, as no segment has both. */
-	uint64_t base_term; /* in the log: the term of entry base_version */
+	/* These share a place, as no segment has both. */
+	uint64_t base_term; /* in a replicated log: of entry base_version */
 	uint64_t committed; /* compacted: the log was committed up to here */
 	uint32_t format;    /* 0: FORMAT_DEFAULT */
 	bool compacted;	    /* holds copies that compaction made */

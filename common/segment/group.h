@@ -37,6 +37,7 @@ struct group {
 	struct buf bytes;
 	uint64_t last_seq; /* of the last record in it */
 	uint64_t last_version;
+	uint64_t last_change; /* the version of the last with items; or 0 */
 	uint64_t records;
 	struct undo *undo;
 	size_t nundo, undo_cap;

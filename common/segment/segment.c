@@ -334,10 +334,12 @@ static int segment_read_seal(struct segment *seg, const char *head,
 			     const char *path)
 {
 	struct segment_seal seal;
+	bool is_valid = codec_seal(seg->format, head + SEGMENT_SEAL_AT, &seal,
+				   seg->seed);
 
-	if (!codec_seal(seg->format, head + SEGMENT_SEAL_AT, &seal,
-			seg->seed) ||
-	    seal.open)
+	seg->bad_seal = !is_valid &&
+			!bytes_all_zero(head + SEGMENT_SEAL_AT, SEGMENT_BLOCK);
+	if (!is_valid || seal.open)
 		return seg->header.compacted
 			       ? err_set(KV_EDAMAGED,
 					 "'%s' is damaged at offset %u: no "
@@ -349,6 +351,7 @@ static int segment_read_seal(struct segment *seg, const char *head,
 			       "'%s' is damaged at offset %u: the seal's end "
 			       "offset is out of range",
 			       path, SEGMENT_SEAL_AT);
+	seg->sealed_ms = seal.sealed_ms;
 	seg->next = seal.next;
 	seg->next_manifest = seal.next_manifest;
 	seg->tail = seg->durable = seal.end;

@@ -63,10 +63,12 @@ struct segment {
 	bool unwanted; /* is not kept as history: see store/write/tidy.h */
 	bool resists;  /* has values that could not be decompressed */
 	bool follows_unsealed; /* as of the last compact_choose() */
-	bool bad_index;	       /* it is damaged: to be made again */
-	uint64_t log_at;       /* of the log: so many bytes of it come before */
-	uint64_t manifest;     /* the number of its own; see manifest.h */
+	bool bad_seal; /* it was opened without one, but not with zeros there */
+	bool bad_index;	   /* it is damaged: to be made again */
+	uint64_t log_at;   /* of the log: so many bytes of it come before */
+	uint64_t manifest; /* the number of its own; see manifest.h */
 	uint64_t next, next_manifest; /* as its seal has them */
+	uint64_t sealed_ms;	      /* likewise */
 	struct segment_index *index;  /* NULL until written */
 	/* While it is not full: of what there was when its last owner left. */
 	struct segment_index *front;

@@ -129,6 +129,7 @@ int segment_writer_seal(struct segment_writer *w, const char *manifest,
 	if (r != 0)
 		return r;
 	seg->header.size = seg->tail;
+	seg->sealed_ms = now_ms;
 	seal = (struct segment_seal){
 		.end = seg->tail,
 		.records = seg->records,

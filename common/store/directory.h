@@ -72,15 +72,8 @@ MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest,
 /* Whether the name is the prefix and 16 hexadecimal digits, and their value. */
 bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n);
 
-/* Of history.has_readers; from the number 1 on, of has_ttl_readers too. A
- * larger one holds history.expiries in its low bits, and expiries_after above
- * them. */
+/* The marker of history.has_readers, whatever its number. */
 #define READERS_PREFIX "followed."
-
-/* Before a subscriber is given a key with a TTL. */
-void store_note_ttl_reader(struct store *s);
-/* The records after that version are tombstones that such a one needs. */
-void store_note_expiries(struct store *s, uint64_t after);
 
 /* After opening: assumes readers if the store is too old to have noted them. */
 void store_infer_readers(struct store *s, bool is_new);

@@ -10,6 +10,7 @@
  *  - Nothing is removed if the files may be those of two diverged copies.
  *  - Only a writer removes files, and only those that it does not use.
  */
+#include "segment/walk.h"
 #include "store/store_internal.h"
 
 #include <assert.h>
@@ -256,6 +257,59 @@ static bool last_compaction_is_unfinished(const struct store *s)
 	return last != 0 && !victims_were_removed(s, last - 1);
 }
 
+static int refuse_mixture(const struct store *s)
+{
+	return err_set(KV_EFORMAT,
+		       "'%s' mixes files of two copies of a store; "
+		       "restore one into an empty directory, or "
+		       "merge them with 'kv-serve --salvage'",
+		       s->dir);
+}
+
+/*
+ * An older copy brings a shorter version of what was then the active segment,
+ * and a kv.mark that agrees with it. The newer files show that in one of two
+ * ways, neither of which a crash can cause:
+ *
+ *  - The log goes on, but no segment names this one's end. Compaction removes a
+ *    segment only after its predecessor is sealed.
+ *  - The log ends here, before a change that was durable when a compaction left
+ *    out what that change had overwritten.
+ */
+int store_check_end(const struct store *s, const struct segment *seg,
+		    uint64_t version)
+{
+	if (s->ident.replicated || codec_is_old(seg->format) || seg->bad_seal)
+		return 0;
+	version = MAX(version, seg->header.base_version);
+	SEGMENTS_FOREACH (other, &s->segs)
+		if (other->header.compacted
+			    ? other->header.committed > version
+			    : other->header.size != 0 &&
+				      other->header.number > seg->header.number)
+			return refuse_mixture(s);
+	return 0;
+}
+
+int store_check_ends(struct store *s)
+{
+	struct segment_lists l;
+	int r = read_lists(s, &l);
+
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		struct tail tail;
+
+		if (r != 0 || segment_full(seg) || seg->header.size == 0 ||
+		    is_obsolete(s, &l, seg) ||
+		    tail_find(seg, SEGMENT_RECORDS_AT, false, &tail) != 0)
+			continue;
+		r = store_check_end(s, seg, tail.version);
+		tail_release(&tail);
+	}
+	release_lists(&l);
+	return r;
+}
+
 int store_drop_obsolete(struct store *s, struct buf *dropped)
 {
 	struct segment_lists l;
@@ -268,11 +322,7 @@ int store_drop_obsolete(struct store *s, struct buf *dropped)
 		release_lists(&l);
 		if (last_compaction_is_unfinished(s))
 			return 0;
-		return err_set(KV_EFORMAT,
-			       "'%s' mixes files of two copies of a store; "
-			       "restore one into an empty directory, or "
-			       "merge them with 'kv-serve --salvage'",
-			       s->dir);
+		return refuse_mixture(s);
 	}
 	for (unsigned slot = 0; slot < s->segs.nslots && r == 0; slot++) {
 		struct segment *seg = s->segs.slots[slot];

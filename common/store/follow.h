@@ -29,6 +29,8 @@
  *	  so one that cannot be read is noticed.
  *	- The log has only the changed parts of a chunked string, and compaction
  *	  has taken the others (chunk_log.h).
+ *	- A program has freed an expired key that the subscriber may have
+ *	  (stream/follow_expiry.c).
  *
  * During a listing, a change to a chunked string is left out if later writes
  * have superseded it. The listing then ends after those writes.
@@ -57,7 +59,7 @@
 #include "store/chunk_log.h"
 #include "store/store.h"
 
-#define FOLLOW_CURSOR_MAX 40u
+#define FOLLOW_CURSOR_MAX 56u
 
 struct follow {
 	struct slice prefix; /* of the keys; the caller's */
@@ -99,6 +101,10 @@ struct follow {
 	struct chunk_log chunks;
 	struct buf expiring; /* see demand_expiring_step() */
 	bool has_expiring;
+	/* The subscriber has no key that expires earlier; UINT64_MAX: none that
+	 * expires at all. A replicated log has every expiry, and ignores it. */
+	uint64_t due_ms;
+	bool was_at_end; /* of the log */
 	/* A change may be left out because of writes up to this sequence
 	 * number, which are not committed; 0: none. And store.rollbacks then.
 	 */
@@ -144,9 +150,10 @@ void follow_move(struct follow *f, const struct follow *to);
 /* Whether a key may have expired so long ago, and the log lacks that. */
 bool follow_lacks_expiry(const struct store *s, uint64_t ms);
 
-/* Reads a cursor, or a position alone: *history is then 0. KV_EUSAGE. */
+/* Reads a cursor, or a position alone: *history is then 0. *due_ms is 0 if it
+ * has no time. KV_EUSAGE. */
 MUST_CHECK int follow_parse_cursor(struct slice after, uint64_t *position,
-				   uint64_t *history);
+				   uint64_t *history, uint64_t *due_ms);
 
 /* Has one KV_CHANGE_NONE reported as soon as the stream has reached both
  * `position` and all that is committed here now. A store that is alone does not

@@ -17,6 +17,7 @@
 #include "segment/location.h"
 
 #include <stdatomic.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 
 struct keydir;
@@ -54,20 +55,27 @@ struct history {
 	struct deleted_ranges ranges; /* oldest first */
 	size_t bytes; /* of them; part of the key directory's memory */
 	LIST_HEAD(, view) views;
-	bool has_readers;     /* ever: see store_note_reader() */
-	bool has_ttl_readers; /* a subscriber was given a key with a TTL */
-	/* The last survey logged so many tombstones after that version. */
-	uint64_t expiries, expiries_after;
-	bool subscribed; /* the store has had a subscriber since it opened */
+	bool has_readers; /* ever: see store_note_reader() */
+	bool subscribed;  /* the store has had a subscriber since it opened */
 	/* Feeds (feed.h) that copy the segments, and until when they may. */
 	atomic_uint bases; /* a feed may end on any thread */
 	uint64_t base_lease_ms;
 	/* The first version that the last backup without a server lacks; 0:
 	 * there was none. */
 	uint64_t backed_up;
+	/* Keys that expire up to this time may have been freed without a
+	 * tombstone, when the store had this version or a lower one. */
+	uint64_t freed_ms, freed_version;
 	/* The version when compaction last removed segments, since opening. */
 	uint64_t compacted_at;
 };
+
+static inline void history_note_freed(struct history *h, uint64_t ms,
+				      uint64_t version)
+{
+	h->freed_ms = MAX(h->freed_ms, ms);
+	h->freed_version = MAX(h->freed_version, version);
+}
 
 /* Moves the keys with the prefix from the key directory to a new, last range.
  * NULL: out of memory, and nothing changed. */

@@ -29,6 +29,7 @@ struct keydir {
 	uint64_t system_expiries; /* of them, those of system keys */
 	uint64_t deleted;	  /* of the index: registers without a value */
 	uint64_t next_expiry_ms;  /* none is earlier; UINT64_MAX: no TTLs */
+	uint64_t reported_ms;	  /* the latest expiry that a subscriber got */
 	uint64_t expiry_floor;	  /* see expiry_floor.c; 0: none */
 	uint64_t *created;	  /* versions; see keydir.c */
 	/* While loading: expiry times that are not in `expiries` yet, and about

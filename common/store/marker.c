@@ -60,47 +60,13 @@ bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 	return true;
 }
 
-static void mark_readers(struct store *s, bool *noted, uint64_t n)
-{
-	if (!*noted && (store_is_snapshot(s) || s->duties.keeps_history))
-		(void)directory_move_marker(s, READERS_PREFIX, n);
-	*noted = true;
-}
-
 void store_note_reader(struct store *s)
 {
-	mark_readers(s, &s->history.has_readers, 0);
+	if (!s->history.has_readers &&
+	    (store_is_snapshot(s) || s->duties.keeps_history))
+		(void)directory_move_marker(s, READERS_PREFIX, 0);
+	s->history.has_readers = true;
 	s->work.tidy.is_on = false;
-}
-
-void store_note_ttl_reader(struct store *s)
-{
-	if (!s->ident.replicated) /* only programs would read it */
-		mark_readers(s, &s->history.has_ttl_readers, 1);
-}
-
-#define EXPIRY_BITS 24
-#define EXPIRIES_MAX ((1u << EXPIRY_BITS) - 1)
-
-static void take_readers_marker(struct history *h, uint64_t n)
-{
-	h->has_readers = true;
-	h->has_ttl_readers |= n != 0;
-	if (n >> EXPIRY_BITS > h->expiries_after) {
-		h->expiries_after = n >> EXPIRY_BITS;
-		h->expiries = n & EXPIRIES_MAX;
-	}
-}
-
-void store_note_expiries(struct store *s, uint64_t after)
-{
-	uint64_t count = MIN(s->commit.version - after, EXPIRIES_MAX);
-
-	if (!s->history.has_ttl_readers || count == 0)
-		return;
-	take_readers_marker(&s->history, after << EXPIRY_BITS | count);
-	(void)directory_move_marker(s, READERS_PREFIX,
-				    after << EXPIRY_BITS | count);
 }
 
 bool store_note_marker(struct store *s, const char *name)
@@ -113,7 +79,7 @@ bool store_note_marker(struct store *s, const char *name)
 	}
 	if (!numbered_name_parse(name, READERS_PREFIX, &n))
 		return false;
-	take_readers_marker(&s->history, n);
+	s->history.has_readers = true;
 	return true;
 }
 

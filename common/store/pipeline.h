@@ -59,6 +59,7 @@ struct pipeline {
 	uint64_t run;
 	/* The last record on disk: its version and its run; 0: not known. */
 	uint64_t last_version, last_run;
+	uint64_t last_change;	/* the same of one with items */
 	uint64_t found_version; /* the highest when it was opened */
 	/* While records move after a failed sync: the next one's version. */
 	uint64_t relocating;

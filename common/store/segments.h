@@ -114,6 +114,12 @@ MUST_CHECK int segments_make_manifest(struct segment_table *t,
  * detects a copy by itself. KV_EFORMAT: some may have data that is nowhere
  * else, and all stay. */
 MUST_CHECK int store_drop_obsolete(struct store *s, struct buf *dropped);
+/* For a segment whose end had to be searched, and whose last change has that
+ * version. KV_EFORMAT: it is from an older copy than other files. */
+MUST_CHECK int store_check_end(const struct store *s, const struct segment *seg,
+			       uint64_t version);
+/* The same for salvage, of all that are not obsolete and can be read. */
+MUST_CHECK int store_check_ends(struct store *s);
 /* Deletes their files, once the store has opened without them. */
 MUST_CHECK int store_remove_obsolete(struct store *s,
 				     const struct buf *dropped);

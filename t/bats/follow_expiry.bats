@@ -18,104 +18,126 @@ poll() {
 	kv-watch ban: --once --state seen "$@" | cut -f 2,3
 }
 
-# The watcher gets 600 keys, which then expire unread.
-give_and_expire() {
-	poll
-	seq -f 'ban:%g	spam' 600 | kv-set --bulk --ttl 0.1
-	poll >given
-	eventually has_only_orders
+# at SECONDS COMMAND... - runs it that much later.
+at() {
+	FAKETIME_DONT_FAKE_MONOTONIC=1 faketime -f "+$1" "${@:2}"
+}
+
+later_poll() {
+	at "$1" kv-watch ban: --once --state seen | cut -f 2,3
+}
+
+need_faketime() {
+	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
+	command -v faketime >/dev/null || skip 'faketime is not installed'
 }
 
 has_only_orders() {
 	[ "$(kv-get --count)" = 60000 ]
 }
 
-reports_all() {
-	poll >>given
-	[ "$(grep -c '^expire' given)" = 600 ]
-}
-
-@test "an on-demand server logs the expiries that a poll needs" {
-	give_and_expire
-	hold true
-	eventually reports_all
-	release
-}
-
-@test "so does one that started before the first poll, which does not wait for it" {
+give_and_expire() {
 	poll
 	seq -f 'ban:%g	spam' 600 | kv-set --bulk --ttl 0.1
-	hold true
-	kill -STOP "$(owner)"
-	poll -t 600 >given
-	kill -CONT "$(owner)"
-	eventually reports_all
-	release
+	eventually has_only_orders
 }
 
-@test "a poll leaves the log alone" {
+count_expiries() { grep '^expire' | sort -u | wc -l; }
+
+@test "a poll reports each expiry once, and leaves the log alone" {
 	give_and_expire
 	before=$(cksum s/*.log)
+	assert_equal "$(poll | count_expiries)" 600
 	assert_equal "$(poll)" at
 	assert_equal "$(cksum s/*.log)" "$before"
 }
 
-# bats test_tags=full
-@test "a writer that frees many expired keys resets no poll that had caught up" {
-	seq -f "ban:%0500g	spam" 20000 | kv-set --bulk --chunk 2000 --ttl 2
-	[ "$(poll | grep -c '^set')" = 20000 ] || skip 'the keys expired before the poll'
-	eventually has_only_orders
-	eventually is_freed
-	for n in 1 2 3; do kv-set order:$n 4; done
-	poll | cut -f 1 | sort -u >events
-	run -1 grep reset events
-	grep expire events
+@test "so does one beside an on-demand server, which it does not wait for" {
+	give_and_expire
+	hold true
+	kill -STOP "$(owner)"
+	poll -t 600 >given
+	kill -CONT "$(owner)"
+	assert_equal "$(count_expiries <given)" 600
+	release
 }
 
 # bats test_tags=full
-@test "nor does it leave a gap in a backup, and its tombstones go later" {
+@test "a poll reports the keys that have expired, and none that was renewed" {
+	need_faketime
+	kv-set ban:always x
 	kv-set --ttl 1h ban:first x
+	kv-set --ttl 1h ban:renewed x
+	kv-set --ttl 3h ban:second x
+	kv-set --ttl 1h other x
 	poll
-	seq -f "page:%04000g	v" 18000 | kv-set --bulk --chunk 6000 --ttl 0.1
-	kv-del ban:first
-	kv-backup archive
-	eventually is_freed
-	for n in 1 2 3; do kv-set order:$n 4; done
-	run -0 kv-backup archive
-	assert_output ''
-	for n in 1 2 3 4 5 6; do
-		head -c 3000000 /dev/urandom | kv-set order:1 -
-		kv-backup archive
-	done
-	(($(du -sm s | cut -f 1) < 40))
+	kv-set --touch --ttl 5h ban:renewed
+	assert_equal "$(later_poll 7200)" $'set\tban:renewed\nexpire\tban:first\nat'
+	assert_equal "$(later_poll 7201)" at
+	assert_equal "$(later_poll 14400)" $'expire\tban:second\nat'
+	# It stays expired when the clock is set back.
+	run -1 kv-get ban:second
 }
 
 # bats test_tags=full
-@test "a backup of the expiries resets no poll, and the log is not kept for ever" {
-	value=$(printf %04000d 0)
-	kv-set --ttl 1h ban:first x
+@test "a cursor carries the time, also one that began with now" {
+	need_faketime
+	kv-set --ttl 1h ban:1 x
+	cursor=$(kv-watch ban: --once --after now --json | jq -r .cursor)
+	run -0 at 7200 kv-watch ban: --once --after "$cursor" --json
+	assert_line --index 0 --regexp '"expire".*"ban:1"'
+	run -0 at 7200 kv-watch ban: --once --after "$(jq -r '.cursor // empty' <<<"$output")"
+	refute_output --partial expire
+}
+
+# bats test_tags=full
+@test "a state file of 0.8.0, which has no time, misses no expiry" {
+	need_faketime
+	kv-set --ttl 1h ban:1 x
+	poll
+	IFS=$'.\t' read -r position origin _ <seen
+	printf '%s.%016x\tban:\n' "$position" $((0x$origin | 1)) >seen
+	kv-set ban:2 x
+	assert_equal "$(later_poll 7200)" $'set\tban:2\nexpire\tban:1\nat'
+}
+
+# bats test_tags=full
+@test "a writer frees expired keys whoever watches, and the poll resets" {
+	need_faketime
+	seq -f "ban:%0500g	spam" 20000 | kv-set --bulk --chunk 2000 --ttl 1h
+	kv-set ban:always x
+	poll >/dev/null
+	before=$(du -sk s | cut -f 1)
+	at 7200 kv-set order:1 2
+	(($(du -sk s | cut -f 1) < before / 2))
+	assert_equal "$(later_poll 7201)" $'reset\nset\tban:always'
+	assert_equal "$(later_poll 7202)" at
+}
+
+# bats test_tags=full
+@test "compaction resets no poll whose keys had not expired by then" {
+	need_faketime
+	kv-set --ttl 1h ban:1 x
+	poll
+	kv-backup archive # its marker keeps the log
+	seq -f "page:%0500g	x" 20000 | kv-set --bulk --chunk 2000
 	poll
 	kv-backup archive
-	for n in 1 2 3; do
-		seq -f "ban:$n:%g	$value" 1200 | kv-set --bulk --ttl 1
-		poll >>events
-		eventually has_only_first
-		eventually is_freed
-		kv-backup archive
-	done
-	run -1 grep ^reset events
-	for n in {1..12}; do
-		seq -f "ban:%g	$value" 1200 | kv-set --bulk --ttl 1h
-		kv-backup archive
-	done
-	(($(du -sm s | cut -f 1) < 40))
+	kv-del --prefix page:
+	compgen -G 's/compacted.*'
+	assert_equal "$(later_poll 7200 | grep -v '^at')" $'expire\tban:1'
 }
 
-has_only_first() {
-	[ "$(kv-get --count)" = 60001 ]
-}
-
-is_freed() {
-	kv-set order:1 3 || return
-	! compgen -G 's/survey.*'
+# bats test_tags=full
+@test "a server's subscriber resumes with its tombstones, and then on the directory" {
+	need_faketime
+	kv-serve -b --port none 3>&-
+	servers+=("$(owner)")
+	kv-set --ttl 1h ban:late x
+	poll
+	seq -f 'ban:%g	spam' 600 | kv-set --bulk --ttl 0.1
+	has_all() { poll >>given && [ "$(count_expiries <given)" = 600 ]; }
+	eventually has_all
+	kv-serve --stop
+	assert_equal "$(later_poll 7200)" $'expire\tban:late\nat'
 }

@@ -135,3 +135,23 @@ damaged_store() {
 	assert_output --partial 'kept 99 keys'
 	assert_output --partial ' keys, 40 bytes'
 }
+
+# bats test_tags=full
+@test "an older copy over a store is refused, and can be salvaged" {
+	kv-set -d mixed version 1
+	for n in {1..8}; do
+		seq -f "tmp:$n:%0200g	x" 3600 | kv-set -d mixed --bulk
+	done
+	kv-set -d mixed owner sales
+	cp -a mixed older
+	kv-set -d mixed version 2
+	kv-del -d mixed --prefix tmp:
+	compgen -G 'mixed/compacted.*'
+	cp -a older/. mixed
+	run ! kv-get -d mixed version
+	assert_output --partial 'mixes files of two copies'
+	run ! kv-serve --check -d mixed
+	run kv-serve --salvage -d mixed --to merged
+	assert_output --partial 'two copies'
+	assert_equal "$(kv-get -d merged version) $(kv-get -d merged owner)" '1 sales'
+}

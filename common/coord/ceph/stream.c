@@ -531,7 +531,8 @@ static int parse_start(struct stream *f, struct slice after)
 	f->from = slice_eq(after, slice_str("now")) ? FROM_NOW : FROM_POSITION;
 	return f->from == FROM_NOW
 		       ? 0
-		       : follow_parse_cursor(after, &f->done, &f->id);
+		       : follow_parse_cursor(after, &f->done, &f->id,
+					     &(uint64_t){0});
 }
 
 /* No barrier may come first: it could pass what the subscriber writes next. */

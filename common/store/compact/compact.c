@@ -152,6 +152,9 @@ static int plan_output(struct store *s, struct compaction *c)
 	c->out->state = SEGMENT_FORMING;
 	s->segs.output = c->out;
 	s->segs.next_number++;
+	if (store_is_partial(s))
+		history_note_freed(&s->history, s->work.drops_until_ms,
+				   header.base_version);
 	segment_writer_init(&c->writer, s->fs, c->out_tmp, c->out);
 	return 0;
 }
@@ -243,6 +246,10 @@ none:
  * must have it first. */
 static bool may_finish(struct store *s, struct compaction *c)
 {
+	c->out->header.committed =
+		retention_replays(s) ? c->after : s->commit.last_change;
+	/* Opening takes history.freed_ms from it. */
+	c->sealed_ms = MAX(store_now(s), s->history.freed_ms);
 	return !pipeline_is_naming(&s->commit) &&
 	       retention_is_settled(s, c->after) &&
 	       segments_make_manifest(&s->segs, c->out, c->manifest,
@@ -275,7 +282,6 @@ bool compact_begin(struct store *s)
 	assert(s->duties.compacts != UPKEEP_NONE);
 	if (c == NULL)
 		return compaction_start(s);
-	c->now_ms = store_now(s);
 	if (c->phase == FINISH)
 		return may_finish(s, c);
 	if (c->phase != RELEASE)
@@ -305,15 +311,12 @@ bool compact_begin(struct store *s)
 static int seal_output(struct store *s, struct compaction *c)
 {
 	struct segment *out = c->out;
-	int r;
+	int r = segment_writer_flush(&c->writer);
 
-	if (retention_replays(s))
-		out->header.committed = c->after;
-	r = segment_writer_flush(&c->writer);
 	if (r == 0 && c->lent.size > out->tail)
 		r = file_truncate(out->file, out->tail);
 	if (r == 0)
-		r = segment_writer_seal(&c->writer, c->manifest, c->now_ms);
+		r = segment_writer_seal(&c->writer, c->manifest, c->sealed_ms);
 	if (r == 0)
 		r = fs_rename(s->fs, c->out_tmp, c->out_path);
 	if (r == 0)

@@ -90,7 +90,7 @@ struct compaction {
 	uint64_t spare_min, spare_max; /* sizes that make a victim a spare */
 	struct spare spares[STORE_SPARES];
 	unsigned nspares, spares_wanted;
-	uint64_t now_ms;
+	uint64_t sealed_ms;
 };
 
 /* Where the keys are, in whichever index they belong into. */

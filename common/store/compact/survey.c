@@ -13,8 +13,8 @@
  *
  * Merging small segments needs no survey, and drops their garbage as well.
  *
- * Expired strings are freed without a write to the log, unless a subscriber may
- * have them. Then the survey logs their tombstones first.
+ * Expired strings are freed without a write to the log. Subscribers find them
+ * by themselves; see stream/follow_expiry.c.
  */
 #include "base/random.h"
 #include "store/compact/compact.h"
@@ -55,41 +55,28 @@ static void remove_due_markers(struct store *s)
 		s->work.survey_ms = UINT64_MAX;
 }
 
-/* `garbage`: bytes besides those that this process has made. */
-static bool survey_is_due(const struct store *s, uint64_t garbage)
+static bool survey_is_due(const struct store *s)
 {
 	uint64_t seed = s->commit.version;
 
 	return s->space.full || keys_have_expired(s) ||
-	       random_below(&seed, survey_period(s)) <
-		       demand_garbage(s) + garbage;
+	       random_below(&seed, survey_period(s)) < demand_garbage(s);
 }
 
 int survey_begin(struct store *s)
 {
-	uint64_t now = store_expiry_clock(s);
-	bool exact = survey_is_due(s, 0);
+	bool exact = survey_is_due(s);
 	int r;
 
 	if ((!exact && !compact_wants_merge(s)) ||
 	    !LIST_EMPTY(&s->history.views))
 		return 0;
-	/* A later subscriber is not given what has expired by now. */
-	(void)store_finds_new_readers(s);
-	s->work.drops_until_ms = s->history.has_ttl_readers ? 0 : now;
-	/* Then a merge frees no expired key, and may copy that much of them. */
-	if (s->history.has_ttl_readers)
-		exact = survey_is_due(s, PERIOD_MIN * s->options.segment_min);
+	s->work.drops_until_ms = store_expiry_clock(s);
 	r = demand_account(s, exact);
 	if (r == 0 && s->demand->has_unlogged) {
-		uint64_t before = s->commit.version;
-
-		exact = demand_log_expired(s) == 0;
-		store_note_expiries(s, before);
 		/* A full disk must be freed all the same. That may make room
 		 * for the collections' tombstones in the next try. */
-		if (!exact)
-			s->work.drops_until_ms = now;
+		exact = demand_log_expired(s) == 0;
 		r = demand_account(s, true);
 	}
 	if (r == 0 && exact)

@@ -17,23 +17,17 @@
  * with a new merge at any time. A server (store_serve()) keeps its first merge.
  */
 #include "store/demand/demand.h"
-#include "base/clock.h"
 #include "store/write/collect.h"
 #include "store/write/tidy.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* How often a server looks for subscribers that read its files. Most servers
- * are gone before the first time. */
-#define SUBSCRIBERS_MS 1000u
-
 static void demand_release(struct demand *d)
 {
 	merge_end(&d->merge);
 	index_free(d->ranges);
 	census_reset(&d->census);
-	buf_release(&d->expiring);
 	free(d->stream);
 	free(d->segs);
 	*d = (struct demand){
@@ -335,41 +329,13 @@ bool demand_needs_all(const struct store *s)
 	       s->health.ndamaged != 0 || s->scrub.hurries;
 }
 
-/* A subscriber that reads a snapshot cannot log an expiry, and the server logs
- * only those of the keys that it has loaded. */
-static bool load_expiring(struct store *s)
-{
-	struct demand *d = s->demand;
-	uint64_t now = clock_monotonic_ms();
-
-	if (d->expiring_ms == 0)
-		d->expiring_ms = now + SUBSCRIBERS_MS;
-	if (now < d->expiring_ms)
-		return false;
-	if (d->expiring.len == 0) {
-		d->expiring_ms = now + SUBSCRIBERS_MS;
-		if (!s->history.has_ttl_readers)
-			(void)store_finds_new_readers(s);
-		if (!s->history.has_ttl_readers ||
-		    store_now(s) + DEMAND_DUE_MS / 2 < d->next_due_ms)
-			return false;
-		d->next_due_ms = UINT64_MAX;
-	}
-	if (demand_due_step(s) == 1)
-		d->expiring_ms = now;
-	else
-		buf_clear(&d->expiring);
-	return d->expiring.len != 0;
-}
-
 bool store_load_step(struct store *s)
 {
 	int r;
 
-	if (s->demand == NULL || s->demand->cannot_load_all)
+	if (s->demand == NULL || s->demand->cannot_load_all ||
+	    !demand_needs_all(s))
 		return false;
-	if (!demand_needs_all(s))
-		return load_expiring(s);
 	r = demand_all_step(s);
 	if (r < 0)
 		s->demand->cannot_load_all = true;

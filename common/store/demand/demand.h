@@ -32,11 +32,7 @@ struct demand {
 	bool interrupted;      /* the merge has moved since */
 	struct index *ranges;  /* the bounds of the loaded ones */
 	struct census census;
-	/* A server's pass over the keys with a TTL: see store_load_step(). */
-	struct buf expiring;
-	uint64_t expiring_ms; /* monotonic: no step before */
-	uint64_t next_due_ms; /* the earliest expiry that it has passed over */
-	uint64_t named;	      /* keys of all requests so far */
+	uint64_t named; /* keys of all requests so far */
 	/* Of the current request: */
 	bool has_range;	 /* what it scans is loaded */
 	bool overwrites; /* the keys that it sets need no lookup */
@@ -98,9 +94,6 @@ MUST_CHECK int demand_listed(struct store *s, const struct change *list,
 			     size_t n);
 /* Loads one live key more than the range's limit. 1: that takes too long. */
 MUST_CHECK int demand_first_keys(struct store *s, const struct range *range);
-/* Loads those that expire within DEMAND_DUE_MS; see demand.expiring. */
-#define DEMAND_DUE_MS 60000u
-MUST_CHECK int demand_due_step(struct store *s);
 /* Loads the keys with a TTL. `next` is the caller's, and empty at first. */
 MUST_CHECK int demand_expiring_step(struct store *s, struct slice prefix,
 				    struct buf *next);
@@ -151,12 +144,11 @@ static inline bool demand_has_expired(const struct store *s,
 	       e->expires_ms <= store_expiry_clock(s);
 }
 
-/* A collection has subkeys to delete, and a subscriber must be notified. */
+/* A collection has subkeys to delete. */
 static inline bool demand_must_log(const struct store *s,
 				   const struct index_entry *e)
 {
-	return demand_has_expired(s, e) &&
-	       ((e->flags & ITEM_TYPED) || s->work.drops_until_ms == 0);
+	return demand_has_expired(s, e) && (e->flags & ITEM_TYPED);
 }
 
 /* Turns the entry of any other expired key into a tombstone of the same

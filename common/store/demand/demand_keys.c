@@ -303,25 +303,6 @@ int demand_expiring_step(struct store *s, struct slice prefix, struct buf *next)
 		    slice_of(NULL, 0), load_if_expiring);
 }
 
-static int load_if_due(struct store *s, struct segment *seg,
-		       const struct index_entry *e)
-{
-	struct demand *d = s->demand;
-
-	if (!(e->flags & ITEM_TTL))
-		return 0;
-	if (e->expires_ms <= store_now(s) + DEMAND_DUE_MS)
-		return load_entry(s, seg, e);
-	d->next_due_ms = MIN(d->next_due_ms, e->expires_ms);
-	return 0;
-}
-
-int demand_due_step(struct store *s)
-{
-	return pass(s, &(struct range){0}, &s->demand->expiring,
-		    slice_of(NULL, 0), load_if_due);
-}
-
 static int count_entry(struct store *s, struct segment *seg,
 		       const struct index_entry *e)
 {

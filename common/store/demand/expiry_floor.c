@@ -23,7 +23,7 @@
 void store_raise_expiry_floor(struct store *s)
 {
 	const struct live_snapshot *bitmaps = &s->segs.live.snapshot;
-	uint64_t ms = store_last_expired(s);
+	uint64_t ms = MAX(store_last_expired(s), s->keys.reported_ms);
 
 	/* A search hides expired keys without loading them. */
 	if (bitmaps->valid && bitmaps->last_expiry_ms > ms)

@@ -107,6 +107,7 @@ static inline void commit_synced(struct store *s, const struct group *g)
 		return;
 	s->commit.revealed = s->commit.durable;
 	s->commit.last_version = g->last_version;
+	s->commit.last_change = MAX(s->commit.last_change, g->last_change);
 	s->commit.last_run = commit_term(s);
 }
 

@@ -86,46 +86,18 @@ static bool reaches(const struct store *s, const struct segment *seg,
 	return next == NULL || next->header.base_version + 1 >= version;
 }
 
-/* Of later segments that a survey has begun for the tombstones of expired keys.
- * Those must not push a subscriber or backup that had caught up out of the log.
- */
-static uint64_t expiry_bytes(const struct store *s, const struct segment *seg)
-{
-	uint64_t sum = 0;
-
-	SEGMENTS_FOREACH (later, &s->segs)
-		if (!later->header.compacted && later->log_at > seg->log_at &&
-		    later->header.base_version - s->history.expiries_after <
-			    s->history.expiries)
-			sum += later->tail;
-	return sum;
-}
-
-/* Whether the last backup has nothing after the last expiries. */
-static bool ends_backup(const struct history *h)
-{
-	return h->backed_up != 0 &&
-	       h->backed_up <= h->expiries_after + h->expiries + 1;
-}
-
 bool retention_keeps(const struct store *s, const struct segment *seg)
 {
 	uint64_t end = s->segs.active != NULL
 			       ? s->segs.active->log_at + s->segs.active->tail
 			       : s->segs.log_end;
 	uint64_t keep = s->options.log_keep;
-	bool is_plain = store_is_plain_directory(s);
 
 	if (seg->header.compacted || seg->unwanted || s->work.tidy.is_on)
 		return false;
-	if (is_plain && keep < KEEP_DEFAULT &&
+	if (store_is_plain_directory(s) && keep < KEEP_DEFAULT &&
 	    reaches(s, seg, s->history.backed_up))
 		keep = KEEP_DEFAULT;
-	if (is_plain && keep == 0 && reaches(s, seg, s->history.expiries_after))
-		keep = ends_backup(&s->history) ? KEEP_DEFAULT
-						: s->options.segment_min;
-	if (is_plain && keep != 0 && s->history.expiries != 0)
-		keep += expiry_bytes(s, seg);
 	return end < seg->log_at + seg->tail + keep && !seg->failed &&
 	       !seg->spoiled && space_waste(s) == 0;
 }

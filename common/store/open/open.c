@@ -156,6 +156,9 @@ static int open_segments(struct store *s, const struct found *found)
 			s->segs.format = seg->format;
 		if (!seg->header.compacted)
 			s->segs.active = seg;
+		else
+			history_note_freed(&s->history, seg->sealed_ms,
+					   seg->header.base_version);
 	}
 	return 0;
 }
@@ -209,15 +212,20 @@ static int find_end(struct store *s, struct segment *seg, bool *was_closed)
 	seg->records = tail.records;
 	if (!retention_replays(s) && tail.version > s->commit.version)
 		s->commit.version = tail.version;
-	if (seg->front != NULL)
+	if (seg->front != NULL) {
 		seg->records += segment_index_records(seg->front);
+		tail.version =
+			MAX(tail.version, segment_index_version(seg->front));
+	}
+	s->commit.last_change = MAX(s->commit.last_change, tail.version);
 	seg->unvouched = !tail.closed && tail.end != SEGMENT_RECORDS_AT;
 	if (tail.final || seg != s->segs.active)
 		segment_set_full(seg);
 	/* The name of a segment is durable before its second record is written.
 	 */
 	*was_closed = tail.closed && tail.end != SEGMENT_RECORDS_AT;
-	if (s->duties.writes && (tail.nstale != 0 || !tail.closed))
+	r = store_check_end(s, seg, tail.version);
+	if (r == 0 && s->duties.writes && (tail.nstale != 0 || !tail.closed))
 		r = repair_tail(s, seg, &tail);
 	tail_release(&tail);
 	return r;

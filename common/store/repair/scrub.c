@@ -357,7 +357,7 @@ static bool write_head(struct store *s, struct segment *seg)
 	struct segment_seal seal = {
 		.end = seg->tail,
 		.records = seg->records,
-		.sealed_ms = store_now(s),
+		.sealed_ms = MAX(seg->sealed_ms, store_now(s)),
 		.next = seg->next,
 		.next_manifest = seg->next_manifest,
 	};

@@ -26,6 +26,10 @@
 /* So often the log is tried anew before it counts as damaged. */
 #define FAILURES_MAX 8u
 
+/* Of a cursor's time. It reaches to the year 10889. */
+#define DUE_DIGITS 12
+#define DUE_MAX (((uint64_t)1 << 4 * DUE_DIGITS) - 1)
+
 /* ---- positions ---- */
 
 /* What a cursor has besides the version. Never 0. */
@@ -34,18 +38,30 @@ static uint64_t origin_of(const struct follow *f, uint64_t term)
 	return XXH3_64bits_withSeed(&term, sizeof(term), f->id) | 1;
 }
 
-/* "version.origin"; parse_after() reads it. */
-static struct slice write_cursor(struct follow *f, uint64_t version,
-				 uint64_t origin)
-{
-	char room[DIGITS_MAX], *p = f->cursor;
-	struct slice digits = u64_digits(version, room);
+/* A store that is alone clears this bit of the origin, to say that a cursor
+ * without a time has no key that expires. */
+#define EXPIRY_UNKNOWN 1u
 
-	memcpy(p, digits.data, digits.len);
-	p += digits.len;
+static char *write_hex(char *p, uint64_t n, int digits)
+{
 	*p++ = '.';
-	for (int shift = 60; shift >= 0; shift -= 4)
-		*p++ = "0123456789abcdef"[origin >> shift & 15];
+	for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4)
+		*p++ = "0123456789abcdef"[n >> shift & 15];
+	return p;
+}
+
+/* "version.origin[.due]"; parse_after() reads it. */
+static struct slice write_cursor(const struct store *s, struct follow *f,
+				 uint64_t version, uint64_t origin)
+{
+	char room[DIGITS_MAX];
+	struct slice digits = u64_digits(version, room);
+	char *p = mempcpy(f->cursor, digits.data, digits.len);
+
+	p = write_hex(p, commit_is_local(s) ? origin ^ EXPIRY_UNKNOWN : origin,
+		      16);
+	if (commit_is_local(s) && f->due_ms != UINT64_MAX)
+		p = write_hex(p, MIN(f->due_ms, DUE_MAX), DUE_DIGITS);
 	return slice_of(f->cursor, (size_t)(p - f->cursor));
 }
 
@@ -73,13 +89,13 @@ void follow_tell(struct follow *f, struct follow_step *step,
 		};
 		reply.items = &item;
 		reply.nitems = 1;
-		if (from->expires_ms != 0 && f->system_prefix.len == 0)
-			store_note_ttl_reader(step->store);
 	}
+	follow_note_expiry(step->store, f, e);
 	f->open = e->more;
 	f->failures = 0;
 	if (!e->more) {
-		reply.cursor = write_cursor(f, e->at, origin_of(f, e->term));
+		reply.cursor = write_cursor(step->store, f, e->at,
+					    origin_of(f, e->term));
 		f->moved = false;
 	}
 	step->told += step->fn(step->arg, &reply);
@@ -153,44 +169,48 @@ static void follow_reset(struct store *s, struct follow *f)
 {
 	follow_to_end(s, f);
 	f->phase = FOLLOW_RESETS;
+	f->due_ms = UINT64_MAX;
 	buf_clear(&f->listed);
 }
 
 int follow_parse_cursor(struct slice after, uint64_t *position,
-			uint64_t *history)
+			uint64_t *history, uint64_t *due_ms)
 {
-	unsigned long long version, origin = 0;
-	char text[FOLLOW_CURSOR_MAX], end;
-	int n;
+	unsigned long long version, origin = 0, due = 0;
+	char text[FOLLOW_CURSOR_MAX];
+	int end = 0;
 
 	snprintf(text, sizeof(text), "%.*s", (int)after.len, after.data);
-	n = strspn(text, "0123456789.abcdef") == after.len && after.len != 0
-		    ? sscanf(text, "%llu.%16llx%c", &version, &origin, &end)
-		    : 0;
-	if (n != 2 && (n != 1 || memchr(text, '.', after.len) != NULL))
+	if (strspn(text, "0123456789.abcdef") != after.len ||
+	    sscanf(text, "%llu%n.%16llx%n.%16llx%n", &version, &end, &origin,
+		   &end, &due, &end) < 1 ||
+	    (size_t)end != after.len)
 		return err_set(KV_EUSAGE,
 			       "invalid change stream position '%s': expected "
 			       "a number, a cursor or 'now'",
 			       text);
 	*position = version;
 	*history = origin;
+	*due_ms = due;
 	return 0;
 }
 
 static int parse_after(struct store *s, struct follow *f, struct slice after)
 {
-	uint64_t version = 0, origin = 0;
-	int r = follow_parse_cursor(after, &version, &origin);
+	uint64_t version = 0, origin = 0, due_ms = 0;
+	int r = follow_parse_cursor(after, &version, &origin, &due_ms);
 
 	if (r != 0)
 		return r;
 	f->pass_to = f->version = version < TO_END ? version : TO_END - 1;
-	f->origin = origin;
-	if (version != 0)
-		return 0;
+	if (due_ms != 0 || (origin & EXPIRY_UNKNOWN))
+		f->due_ms = MAX(due_ms, 1);
+	if (origin != 0)
+		origin |= EXPIRY_UNKNOWN;
 	/* Before the first record there is none to be compared. */
-	f->origin = 0;
-	if (origin != 0 && origin != origin_of(f, 0))
+	f->origin = version != 0 ? origin : 0;
+	if ((version == 0 && origin != 0 && origin != origin_of(f, 0)) ||
+	    follow_may_miss_expiry(s, f))
 		follow_reset(s, f);
 	return 0;
 }
@@ -217,6 +237,7 @@ int follow_begin(struct store *s, struct follow *f, uint64_t id,
 		.id = id != 0 ? id : s->ident.id,
 		.run = s->commit.run,
 		.patience_ms = store_now(s) + PATIENCE_MS,
+		.due_ms = UINT64_MAX,
 	};
 	s->history.subscribed = true;
 	if (after.len == 0) {
@@ -224,6 +245,7 @@ int follow_begin(struct store *s, struct follow *f, uint64_t id,
 	} else if (slice_eq(after, slice_str("now"))) {
 		follow_to_end(s, f);
 		behind_log(s, f);
+		f->due_ms = store_expiry_clock(s);
 		f->open = true;
 	} else if (slice_eq(after, slice_str("oldest"))) {
 		f->skips_gaps = true;
@@ -649,7 +671,8 @@ static enum found read_record(struct store *s, struct follow *f,
 static void check_goal(struct follow *f, struct follow_step *step)
 {
 	if (!f->has_goal || f->version < f->goal || f->phase != FOLLOW_TAILS ||
-	    f->pass_to != 0 || f->item != 0)
+	    f->pass_to != 0 || f->item != 0 ||
+	    (!f->was_at_end && !follow_logs_expiry(step->store)))
 		return;
 	f->has_goal = false;
 	follow_tell(f, step,
@@ -662,6 +685,7 @@ static void check_goal(struct follow *f, struct follow_step *step)
 static int at_end(struct store *s, struct follow *f, struct follow_step *step)
 {
 	struct follow_event at = {.kind = KV_CHANGE_NONE};
+	int r;
 
 	if (f->pass_to == TO_END) {
 		f->pass_to = 0;
@@ -669,14 +693,17 @@ static int at_end(struct store *s, struct follow *f, struct follow_step *step)
 		s->commit.last_run = f->term;
 	}
 	if (f->phase >= FOLLOW_LISTS) {
-		int r = store_is_in_steps(s) ? 0 : follow_list(s, f, step);
-
+		r = store_is_in_steps(s) ? 0 : follow_list(s, f, step);
 		step->more |= f->has_goal && f->phase == FOLLOW_TAILS;
 		return r;
 	}
 	if (f->phase == FOLLOW_SETTLES && readable_to(s) < f->whole)
 		return 0;
 	f->phase = FOLLOW_TAILS;
+	r = follow_report_expired(s, f, step);
+	if (r != 0)
+		return r;
+	f->was_at_end = true;
 	if (commit_is_local(s))
 		f->goal = 0;
 	check_goal(f, step);

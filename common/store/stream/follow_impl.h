@@ -33,6 +33,22 @@ int follow_read_value(struct store *s, const struct stored_item *item,
 /* The next piece of the listing. The log was read to its end. */
 int follow_list(struct store *s, struct follow *f, struct follow_step *step);
 
+/* follow_expiry.c: updates f->due_ms, before the event is reported. */
+void follow_note_expiry(const struct store *s, struct follow *f,
+			const struct follow_event *e);
+/* Whether a key of a subscriber at f->version may be gone without a trace. */
+bool follow_may_miss_expiry(const struct store *s, const struct follow *f);
+/* At the end of the log: reports the expiries that it lacks. */
+MUST_CHECK int follow_report_expired(struct store *s, struct follow *f,
+				     struct follow_step *step);
+
+/* Whether every expiry of a key that a subscriber is shown reaches the log. */
+static inline bool follow_logs_expiry(const struct store *s)
+{
+	return !commit_is_local(s) ||
+	       s->duties.logs_expiry == UPKEEP_BACKGROUND;
+}
+
 /* Whether the follower is shown that key. */
 static inline bool follow_sees(const struct follow *f,
 			       const struct follow_step *step, struct slice key)

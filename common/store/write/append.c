@@ -577,6 +577,8 @@ void store_complete(struct store *s, const struct placed *p)
 	commit_add(s, p->group, p->at, p->n);
 	s->commit.version++;
 	p->group->last_version = s->commit.version;
+	if (p->n != 0)
+		p->group->last_change = s->commit.version;
 	s->commit.appended++;
 	s->commit.applied++;
 	s->commit.waiting += p->size;

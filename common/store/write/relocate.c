@@ -125,6 +125,8 @@ static int copy_record(struct store *s, struct relocation *x,
 	}
 	group_commit(g, size, seq);
 	g->last_version = get_le64(bytes + 16);
+	if (nundo != 0)
+		g->last_change = g->last_version;
 	/* For the base of a segment that the next record may begin. */
 	s->commit.relocating = g->last_version + 1;
 	return 0;

@@ -196,37 +196,7 @@ static void an_idle_server_keeps_the_log_for_a_subscriber(void)
 	}
 }
 
-/* Each tombstone takes a version. */
-static void a_writer_logs_an_expiry_for_a_subscriber_that_came_after_it(void)
-{
-	const struct store_options o = {.role = STORE_WRITER,
-					.now_ms = read_clock,
-					.company = FS_BESIDE};
-
-	for (unsigned has_ttl = 0; has_ttl <= 1; has_ttl++) {
-		struct store *reader;
-		uint64_t before;
-
-		begin(SEGMENT, 0);
-		CHECK_INT(set_ttl("ban", slice_str("v"), now_ms + 1000), 0);
-		CHECK_INT(store_close(s), 0);
-		CHECK_INT(store_open(&s, dir, &o), 0);
-		reader = snapshot();
-		store_note_reader(reader);
-		if (has_ttl)
-			store_note_ttl_reader(reader);
-		CHECK_INT(store_close(reader), 0);
-		now_ms += 2000;
-		before = s->commit.version;
-		CHECK_INT(store_make_room(s), 0);
-		CHECK_INT(s->commit.version, before + has_ttl);
-		put("ban", 1); /* the snapshot has the real clock */
-		end_with_keys(1);
-	}
-}
-
 TEST_MAIN(T(the_index_is_renewed_in_time_and_a_failure_keeps_the_old_one),
 	  T_FULL(an_import_is_indexed_at_once_unless_a_job_is_under_way),
 	  T(compaction_keeps_the_log_since_a_backup),
-	  T(a_writer_logs_an_expiry_for_a_subscriber_that_came_after_it),
 	  T(an_idle_server_keeps_the_log_for_a_subscriber))

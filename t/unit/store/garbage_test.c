@@ -92,23 +92,12 @@ static uint64_t visit(unsigned key, unsigned len, uint64_t ttl_ms)
 	return leave();
 }
 
-static void begin_with_ttl_reader(void)
-{
-	begin();
-	open_as(SERVER);
-	store_note_ttl_reader(s);
-	CHECK_INT(store_close(s), 0);
-}
-
 /* The peak size of a store that always has 20 live keys. */
-static uint64_t run_cache(unsigned len, bool expires, bool is_followed)
+static uint64_t run_cache(unsigned len, bool expires)
 {
 	uint64_t peak = 0;
 
-	if (is_followed)
-		begin_with_ttl_reader();
-	else
-		begin();
+	begin();
 	for (unsigned i = 0; i < 1200; i++, now_ms += 1000) {
 		uint64_t used =
 			expires ? visit(i, len, 20000) : visit(i % 20, len, 0);
@@ -126,12 +115,7 @@ static uint64_t run_cache(unsigned len, bool expires, bool is_followed)
 static void a_cache_is_as_small_as_a_store_that_is_overwritten(void)
 {
 	for (unsigned len = 1000; len <= LARGE; len += LARGE - 1000) {
-		uint64_t bound = 2 * run_cache(len, false, false);
-
-		CHECK(run_cache(len, true, false) <= bound);
-		/* Segments this small make a survey dearer than a merge, so
-		 * only some merges get one. */
-		CHECK(run_cache(len, true, true) <= 2 * bound);
+		CHECK(run_cache(len, true) <= 2 * run_cache(len, false));
 	}
 }
 
@@ -210,29 +194,21 @@ static void freeing_an_expired_key_never_revives_its_older_value(void)
 	sim = start;
 }
 
-/* Each tombstone takes a version. Without space for them, it frees all the
- * same. */
-static void a_writer_logs_what_it_frees_if_a_subscriber_may_have_it(void)
+/* Each tombstone would take a version. */
+static void a_writer_logs_nothing_for_a_subscriber(void)
 {
-	const struct simfs_fault full = {
-		.only = SIMFS_ONLY(SIMFS_PWRITE), .nth = 1, .error = ENOSPC};
-	enum { UNFOLLOWED, FOLLOWED, FULL };
+	uint64_t before;
 
-	for (int how = UNFOLLOWED; how <= FULL; how++) {
-		uint64_t before;
-
-		leave_expired_keys();
-		open_as(WRITER);
-		before = store_version(s);
-		s->history.has_ttl_readers = how != UNFOLLOWED;
-		if (how == FULL)
-			simfs_inject(sim, &full);
-		(void)store_make_room(s);
-		CHECK(how == FULL ||
-		      store_version(s) == before + (how == FOLLOWED ? 12 : 0));
-		CHECK(leave() < (uint64_t)4 * LARGE);
-		check_odd_keys(READER);
-	}
+	leave_expired_keys();
+	open_as(WRITER);
+	CHECK(directory_add_marker(s, READERS_PREFIX, 1));
+	CHECK_INT(store_close(s), 0);
+	open_as(WRITER);
+	before = store_version(s);
+	(void)store_make_room(s);
+	CHECK_INT(store_version(s), before);
+	CHECK(leave() < (uint64_t)4 * LARGE);
+	check_odd_keys(READER);
 }
 
 static void a_writer_that_has_loaded_all_keys_frees_the_expired_ones(void)
@@ -345,6 +321,65 @@ static void a_copy_over_older_copies_is_the_newer_store(void)
 		}
 		simfs_free(copy);
 	}
+}
+
+static bool has_keys(const unsigned lens[KEYS])
+{
+	for (unsigned i = 0; i < KEYS; i++)
+		if (!(lens[i] != 0 ? has(name_of(i), value_of(i, lens[i]))
+				   : missing(name_of(i))))
+			return false;
+	return true;
+}
+
+static int try_to_open(void)
+{
+	return store_open(&s, "db",
+			  &(struct store_options){.fs = simfs_fs(sim),
+						  .now_ms = read_clock});
+}
+
+/* Small values keep the log in one segment while others are compacted. */
+static void an_older_copy_over_a_store_is_one_of_them_or_refused(void)
+{
+	unsigned refused = 0;
+
+	for (uint64_t round = 1; round <= test_rounds(1500); round++) {
+		unsigned before[KEYS] = {0}, after[KEYS];
+		struct simfs *newer, *older;
+		uint64_t seed = round;
+		int r;
+
+		begin();
+		for (uint64_t n = random_below(&seed, 30) + 1; n != 0; n--)
+			change_at_random(&seed, before);
+		older = simfs_copy(sim, NULL);
+		memcpy(after, before, sizeof(after));
+		open_as(round % 2 ? WRITER : SERVER);
+		for (uint64_t n = random_below(&seed, 12) + 1; n != 0; n--) {
+			unsigned key = (unsigned)random_below(&seed, KEYS);
+
+			if (round % 3 == 0)
+				write_at_random(&seed, after);
+			else
+				CHECK_INT(set(name_of(key),
+					      value_of(key, after[key] = 10)),
+					  0);
+			CHECK_INT(store_sync(s), 0);
+		}
+		(void)store_make_room(s);
+		(void)leave();
+		newer = sim;
+		sim = older;
+		CHECK_INT(fs_list(simfs_fs(newer), "db", keep_file, newer), 0);
+		simfs_free(newer);
+		r = try_to_open();
+		CHECK(r == 0 || r == KV_EFORMAT || r == KV_EDAMAGED);
+		CHECK(r != 0 || has_keys(before) || has_keys(after));
+		CHECK(r != 0 || store_close(s) == 0);
+		refused += r != 0;
+	}
+	CHECK(refused != 0);
 }
 
 static void a_copy_of_a_killed_writer_opens_over_an_older_copy(void)
@@ -498,13 +533,6 @@ static void failed_removals_and_a_backward_clock_are_no_second_copy(void)
 		CHECK(simfs_fired(sim) != 0);
 		CHECK_INT(store_close(s), 0);
 	}
-}
-
-static int try_to_open(void)
-{
-	return store_open(&s, "db",
-			  &(struct store_options){.fs = simfs_fs(sim),
-						  .now_ms = read_clock});
 }
 
 /* Writes a segment that has only this key, and returns its number. */
@@ -665,41 +693,6 @@ static void a_server_loads_all_keys_if_a_file_is_removed_or_cut(void)
 	}
 }
 
-static size_t load_due_keys(void)
-{
-	s->demand->expiring_ms = 1; /* it is time to look */
-	while (store_load_step(s))
-		continue;
-	return index_count(s->keys.index);
-}
-
-/* Their expiries are logged only once they are loaded. A step passes 8 keys. */
-static void a_server_loads_keys_that_expire_soon_only_for_a_subscriber(void)
-{
-	for (int is_followed = 0; is_followed <= 1; is_followed++) {
-		const uint64_t ttls[] = {0, DEMAND_DUE_MS / 2, HOUR_MS};
-
-		begin();
-		open_as(SERVER);
-		for (unsigned i = 0; i < 90; i++)
-			CHECK_INT(set_ttl(name_of(i), slice_str("v"),
-					  i % 3 ? now_ms + ttls[i % 3] : 0),
-				  0);
-		store_note_reader(s);
-		if (is_followed)
-			store_note_ttl_reader(s);
-		(void)leave();
-		CHECK_INT(start_to_serve(1), 0);
-		CHECK(store_is_partial(s));
-		CHECK_INT(load_due_keys(), is_followed ? 30 : 0);
-		now_ms += HOUR_MS - DEMAND_DUE_MS;
-		CHECK_INT(load_due_keys(), is_followed ? 30 : 0);
-		now_ms += DEMAND_DUE_MS / 2;
-		CHECK_INT(load_due_keys(), is_followed ? 60 : 0);
-		CHECK_INT(store_close(s), 0);
-	}
-}
-
 /* Salvage and quarantine would leave them behind. */
 static void markers_are_files_of_the_store(void)
 {
@@ -712,7 +705,6 @@ TEST_MAIN(T(a_mark_two_segments_behind_reveals_a_second_copy),
 	  T(segments_that_a_full_manifest_omits_are_kept),
 	  T(a_server_that_meets_an_error_while_it_starts_loses_nothing),
 	  T(a_server_loads_all_keys_if_a_file_is_removed_or_cut),
-	  T(a_server_loads_keys_that_expire_soon_only_for_a_subscriber),
 	  T(markers_are_files_of_the_store),
 	  T(failed_removals_and_a_backward_clock_are_no_second_copy),
 	  T(a_victim_is_not_obsolete_before_its_compaction_has_removed_it),
@@ -720,8 +712,9 @@ TEST_MAIN(T(a_mark_two_segments_behind_reveals_a_second_copy),
 	  T(one_small_write_frees_what_expired_together),
 	  T(freeing_an_expired_key_never_revives_its_older_value),
 	  T(a_writer_that_has_loaded_all_keys_frees_the_expired_ones),
-	  T(a_writer_logs_what_it_frees_if_a_subscriber_may_have_it),
+	  T(a_writer_logs_nothing_for_a_subscriber),
 	  T(a_reader_reports_no_expired_key),
+	  T(an_older_copy_over_a_store_is_one_of_them_or_refused),
 	  T(a_copy_over_older_copies_is_the_newer_store),
 	  T(a_copy_of_a_killed_writer_opens_over_an_older_copy),
 	  T(a_victim_without_a_seal_is_kept_after_a_crash))
