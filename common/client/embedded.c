@@ -49,7 +49,7 @@ static int run_request(struct embedded *e, const struct request *req,
 		store_inject_sync_failure(e->store);
 	r = store_sync(e->store);
 	if (r == 0)
-		store_keep_up(e->store, req->op == OP_DELETE);
+		store_keep_up(e->store);
 	else if (store_failed(e->store, &why) != 0)
 		r = err_set(KV_EUNKNOWN,
 			    "the write may or may not have been applied: %s",

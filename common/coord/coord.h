@@ -164,6 +164,10 @@ static inline void coord_turn(struct coord *c)
 
 static inline void coord_tick(struct coord *c, uint64_t now_ms)
 {
+	if (c->exec.awaits_sweep) {
+		c->exec.awaits_sweep = false;
+		executor_unblock(&c->exec);
+	}
 	if (c->ops->tick != NULL)
 		c->ops->tick(c, now_ms);
 }

@@ -3,6 +3,7 @@
  */
 #include "exec/executor.h"
 
+#include "base/clock.h"
 #include "exec/exec.h"
 #include "ops/ops.h"
 
@@ -13,6 +14,9 @@
  * as. */
 #define RESUME_WORK (2 * PROGRESS_TURN)
 #define RUN_WORK 16u
+
+/* A write waits so long for compaction, which is less than clients do. */
+#define SWEEP_WAIT_MS 3000u
 
 #define TO(state) (1u << PENDING_##state)
 #define TO_TURN (TO(PAUSED) | TO(DUE))
@@ -25,7 +29,7 @@ static const unsigned transitions[PENDING_STATES] = {
 	[PENDING_BLOCKED] = TO_TURN,
 	[PENDING_PAUSED] = TO(DUE),
 	[PENDING_DUE] = TO(RUNS) | TO(PAUSED) | TO(WAITS) | TO(SENT),
-	[PENDING_LONG] = TO(RUNS) | TO(APPLIES),
+	[PENDING_LONG] = TO(RUNS) | TO(APPLIES) | TO(BLOCKED),
 	[PENDING_APPLIES] = TO(RUNS),
 	[PENDING_WAITS] = TO(RUNS) | TO(SENT),
 	[PENDING_SENT] = TO(ORPHANED) | TO(BEHIND),
@@ -319,6 +323,25 @@ static bool limit_reply(struct pending *w, bool may_wait)
 	       !req->source.from_peer && e->limit_reply(w->loop, req, may_wait);
 }
 
+/* True: the disk is full, but the request waits for compaction to make room. */
+static bool awaits_sweep(struct executor *e, const struct store *s,
+			 const struct request *req, coord_reply_fn *fn,
+			 void *arg)
+{
+	struct pending *w = pending_of_call(fn, arg);
+	uint64_t now = clock_monotonic_ms();
+
+	if (!store_is_sweeping(s) || !request_may_rerun(req) ||
+	    (w != NULL && w->sweep_ms != 0 &&
+	     now - w->sweep_ms >= SWEEP_WAIT_MS))
+		return false;
+	w = executor_keep(e, req, PENDING_BLOCKED, fn, arg);
+	if (w != NULL && w->sweep_ms == 0)
+		w->sweep_ms = now;
+	e->awaits_sweep = true;
+	return true;
+}
+
 bool executor_run(struct executor *e, struct store *s,
 		  const struct request *req, struct reply *reply,
 		  coord_reply_fn *fn, void *arg)
@@ -334,7 +357,8 @@ bool executor_run(struct executor *e, struct store *s,
 		(void)limit_reply(w, false);
 	needs_room = tight && reply->code == KV_ETOOBIG;
 	if (reply->stage == REPLY_FINAL && !needs_room)
-		return true;
+		return reply->code != KV_EFULL ||
+		       !awaits_sweep(e, s, req, fn, arg);
 	assert(reply->stage == REPLY_LONG || req->progress != NULL);
 
 	w = executor_keep(e, req,
@@ -425,6 +449,9 @@ static bool step(struct pending *w, struct store *s, uint64_t now_ms)
 	if (w->order.writes &&
 	    (next == LONG_STEP_MORE || next == LONG_STEP_APPLIES))
 		w->executor->advanced_ms = now_ms;
+	if (next == LONG_STEP_DONE && reply.code == KV_EFULL && s != NULL &&
+	    awaits_sweep(w->executor, s, w->task.req, pending_on_reply, w))
+		return false;
 	if (next == LONG_STEP_DONE)
 		conclude(w, &reply, w->executor->ops->conclude);
 	else if (next == LONG_STEP_APPLIES)

@@ -50,6 +50,7 @@ struct pending {
 	bool in_use; /* its request is: pending_leave() frees it */
 	bool may_pause;
 	bool needs_room; /* PENDING_PAUSED: its reply did not fit the budget */
+	uint64_t sweep_ms; /* since when it waits for disk space; or 0 */
 	struct progress progress;
 	struct long_txn *txn; /* of PENDING_LONG and PENDING_APPLIES */
 };
@@ -92,6 +93,7 @@ struct executor {
 	/* For the loop, which clears them. It is to call coord_resume() and
 	 * start the fetches: soon; on every loop. */
 	bool due, wakes_all;
+	bool awaits_sweep;    /* a request does: the next tick unblocks it */
 	uint64_t advanced_ms; /* the last step of a long write */
 };
 

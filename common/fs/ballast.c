@@ -80,8 +80,7 @@ int ballast_fill(struct fs *fs, const char *dir, uint64_t size)
 	return failed;
 }
 
-uint64_t ballast_available(struct fs *fs, const char *dir,
-			   enum ballast_priority priority)
+uint64_t ballast_size(struct fs *fs, const char *dir)
 {
 	char path[PATH_MAX];
 	struct file *f = NULL;
@@ -91,7 +90,7 @@ uint64_t ballast_available(struct fs *fs, const char *dir,
 	    file_size(f, &size) != 0)
 		size = 0;
 	file_close(f);
-	return size - MIN(size, priority * BALLAST_SHARE);
+	return size;
 }
 
 bool ballast_is_low(struct fs *fs, const char *dir)
@@ -107,7 +106,8 @@ bool ballast_is_low(struct fs *fs, const char *dir)
 bool ballast_free(struct fs *fs, const char *dir, uint64_t bytes,
 		  enum ballast_priority priority)
 {
-	uint64_t available = ballast_available(fs, dir, priority);
+	uint64_t size = ballast_size(fs, dir);
+	uint64_t available = size - MIN(size, priority * BALLAST_SHARE);
 	uint64_t left = available - MIN(bytes, available);
 	char path[PATH_MAX];
 	struct file *f = NULL;

@@ -26,9 +26,7 @@ bool ballast_owns_file(const char *name);
  * taken what was free. */
 MUST_CHECK int ballast_fill(struct fs *fs, const char *dir, uint64_t size);
 
-/* The bytes that ballast_free() could free. */
-uint64_t ballast_available(struct fs *fs, const char *dir,
-			   enum ballast_priority priority);
+uint64_t ballast_size(struct fs *fs, const char *dir);
 
 /* Whether half of its inodes are gone. */
 bool ballast_is_low(struct fs *fs, const char *dir);

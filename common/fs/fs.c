@@ -12,6 +12,7 @@
 #include "fs/blocks.h"
 #include "fs/fs_impl.h"
 #include "fs/io_wait.h"
+#include "fs/tmpfile.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -678,8 +679,7 @@ static int posix_sync_dir(struct fs *fs, const char *path)
 		return timed_sync(fsync, at.dir);
 	fd = open_dir(&at);
 	/* We may write to it but not read it. */
-	r = fd == -EACCES ? sync_volume(fs_volume_unnamed(at.dir, at.name, 0))
-			  : fd;
+	r = fd == -EACCES ? sync_volume(tmpfile_open(at.dir, at.name, 0)) : fd;
 	leave(&at);
 	if (fd < 0)
 		return r;
@@ -734,28 +734,16 @@ static void posix_disable_cow(struct fs *fs, const char *path)
 	close(dir);
 }
 
-static bool posix_needs_reserve(struct fs *fs, const char *path)
+static bool posix_copies_on_write(struct fs *fs, const char *path)
 {
 	int dir = find_dir(fs, path);
 	bool needs;
 
 	if (dir < 0)
 		return false;
-	needs = fs_volume_needs_reserve(dir);
+	needs = fs_volume_copies_on_write(dir);
 	close(dir);
 	return needs;
-}
-
-static int posix_reserve(struct fs *fs, const char *path, uint64_t size,
-			 struct file **out)
-{
-	struct place at;
-	int r = find(fs, path, &at);
-
-	if (r == 0)
-		r = fs_volume_unnamed(at.dir, at.name, size);
-	leave(&at);
-	return r < 0 ? r : fs_file_new(pool_of(fs), r, FS_WRITE, out);
 }
 
 static int posix_list(struct fs *fs, const char *path, fs_list_fn *fn,
@@ -955,7 +943,7 @@ static int lock_to_write(struct posix_fs *p, const char *owner,
 	.room = posix_room, .lacks_inodes = posix_lacks_inodes,               \
 	.identify = posix_identify, .inode = posix_inode,                     \
 	.sync_parent = posix_sync_parent, .disable_cow = posix_disable_cow,   \
-	.needs_reserve = posix_needs_reserve, .reserve = posix_reserve
+	.copies_on_write = posix_copies_on_write
 
 static int posix_lock(struct fs *fs, const char *path, const char *owner,
 		      enum fs_company company, struct fs **out)

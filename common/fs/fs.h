@@ -93,9 +93,7 @@ struct fs_ops {
 	int (*sync_parent)(struct fs *fs, const char *dir);
 	void (*disable_cow)(struct fs *fs, const char *dir);
 	bool (*lacks_inodes)(struct fs *fs, const char *dir);
-	bool (*needs_reserve)(struct fs *fs, const char *dir);
-	int (*reserve)(struct fs *fs, const char *dir, uint64_t size,
-		       struct file **out);
+	bool (*copies_on_write)(struct fs *fs, const char *dir);
 	/* See fs_lock(). They are NULL where nobody else can be. */
 	int (*lock)(struct fs *fs, const char *dir, const char *owner,
 		    enum fs_company company, struct fs **out);
@@ -199,27 +197,17 @@ static inline void fs_disable_cow(struct fs *fs, const char *dir)
 		fs->ops->disable_cow(fs, dir);
 }
 
-/* Whether overwriting a file there may need free space, and fs_reserve() can
- * set some aside. */
-static inline bool fs_needs_reserve(struct fs *fs, const char *dir)
+/* Whether overwriting a file there may need free space. */
+static inline bool fs_copies_on_write(struct fs *fs, const char *dir)
 {
-	return fs->ops->needs_reserve != NULL &&
-	       fs->ops->needs_reserve(fs, dir);
+	return fs->ops->copies_on_write != NULL &&
+	       fs->ops->copies_on_write(fs, dir);
 }
 
 /* Whether this is a locked directory on a disk that other programs use. */
 static inline bool fs_is_shared(const struct fs *fs)
 {
 	return fs->ops->unlock != NULL;
-}
-
-/* Only where fs_needs_reserve() or fs_is_shared(): a file that occupies `size`
- * bytes until it is truncated or closed. It has no name, so no copy can share
- * its blocks. */
-static inline MUST_CHECK int fs_reserve(struct fs *fs, const char *dir,
-					uint64_t size, struct file **out)
-{
-	return fs->ops->reserve(fs, dir, size, out);
 }
 
 static inline uint64_t fs_room(struct fs *fs, const char *path)

@@ -33,19 +33,16 @@ void fs_close_gradually(int fd);
 /* fs_inode.c: see fs_inode(). */
 struct fs_inode fs_inode_of(int fd);
 
-/* fs_volume.c: see fs_room(), fs_disable_cow() and fs_needs_reserve(). */
+/* fs_volume.c: see fs_room(), fs_disable_cow() and fs_copies_on_write(). */
 uint64_t fs_volume_room(const struct statfs *st);
 bool fs_volume_lacks_inodes(const struct statfs *st);
 void fs_volume_disable_cow(int dir);
-bool fs_volume_needs_reserve(int dir);
+bool fs_volume_copies_on_write(int dir);
 /* Whether all its users share this kernel's locks and page cache. */
 bool fs_volume_is_local(int dir);
 int fs_volume_allocate(int fd, uint64_t off, uint64_t len); /* fallocate(2) */
 /* See file_open_again(). A descriptor, or -errno. */
 int fs_volume_open_again(int fd);
-/* The descriptor of a new file without a name in the directory `name` of `dir`,
- * with `size` bytes allocated; or -errno. */
-int fs_volume_unnamed(int dir, const char *name, uint64_t size);
 
 /* fs_map.c: see file_map(), file_remap() and file_unmap(). */
 int fs_map(int fd, size_t len, const void **out);

@@ -4,7 +4,6 @@
  */
 #include "fs/fs.h"
 #include "fs/fs_impl.h"
-#include "fs/tmpfile.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -121,7 +120,7 @@ void fs_volume_disable_cow(int dir)
 }
 
 /* ZFS copies on write too, but its fallocate(2) reserves nothing. */
-bool fs_volume_needs_reserve(int dir)
+bool fs_volume_copies_on_write(int dir)
 {
 	uint32_t type = type_of(dir);
 
@@ -144,19 +143,6 @@ int fs_volume_allocate(int fd, uint64_t off, uint64_t len)
 			return -errno;
 	}
 	return 0;
-}
-
-int fs_volume_unnamed(int dir, const char *name, uint64_t size)
-{
-	int fd = tmpfile_open(dir, name, 0), r;
-
-	if (fd < 0)
-		return fd;
-	r = fs_volume_allocate(fd, 0, size);
-	if (r == 0)
-		return fd;
-	close(fd);
-	return r;
 }
 
 /* See fsync(2). Releases 4.13 to 4.16 could still lose an error. */

@@ -33,7 +33,7 @@ bool engine_may_write(const struct engine *e, uint64_t size)
 	const struct secondary_home *home = &e->setup.home;
 
 	return home->writable &&
-	       fs_room(home->fs, home->dir) >= size + home->reserve;
+	       fs_room(home->fs, home->dir) >= size + secondary_reserve(home);
 }
 
 void engine_distrust(struct engine *e)

@@ -302,7 +302,8 @@ static int check_room(const struct secondary_search *s)
 		"cannot search: the index does not fit in memory, and writing "
 		"it needs more than %zu MiB free in '%s'; free disk space, or "
 		"index fewer keys with --search PREFIX",
-		memory_mib(e->setup.home.reserve + SPILL_BATCHES * e->batch),
+		memory_mib(secondary_reserve(&e->setup.home) +
+			   SPILL_BATCHES * e->batch),
 		e->setup.home.dir);
 }
 

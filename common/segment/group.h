@@ -50,6 +50,7 @@ struct group {
 	bool landed;
 	bool inject;	   /* its sync is to fail, on purpose */
 	bool unsynced;	   /* it may be lost: nothing of anybody's is in it */
+	unsigned claims;   /* tries to make its file that found no space */
 	unsigned attempts; /* failed syncs so far */
 };
 

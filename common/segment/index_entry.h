@@ -64,6 +64,14 @@ bool index_entry_take(struct index_coder *c, struct slice *in);
  * malformed. */
 struct slice index_entry_first_key(unsigned format, struct slice in);
 
+/* A bound on what the item adds to an index, with its share of the filter and
+ * of the blocks. */
+static inline uint64_t index_entry_max(const struct stored_item *item)
+{
+	return item_header_size(item->flags) + item->key.len +
+	       (item->key.len / 64);
+}
+
 /* Copies a key that may lie in a coder. */
 static inline struct slice index_key_keep(struct slice key,
 					  char room[INDEX_SHARED_MAX])

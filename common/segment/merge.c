@@ -40,8 +40,11 @@ static int read_segment(struct run *run)
 	run->seg->bad_index = run->seg->bad_index || run->index != NULL;
 	if (r == 0)
 		r = refs_collect(&run->refs, run->seg, run->from);
-	if (r == 0 && run->index == NULL)
+	if (r == 0 && run->index == NULL) {
 		run->seg->saved = run->refs.saved;
+		run->seg->index_bound =
+			run->refs.index_bound + segment_front_bound(run->seg);
+	}
 	run->by_refs = r == 0;
 	return r;
 }

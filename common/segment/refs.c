@@ -16,6 +16,7 @@
 #include "base/algo/radix_sort.h"
 #include "base/err.h"
 #include "segment/compress.h"
+#include "segment/index_entry.h"
 #include "segment/walk.h"
 
 #include <stdlib.h>
@@ -121,6 +122,7 @@ static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 	struct compressed z;
 
 	refs->items++;
+	refs->index_bound += index_entry_max(item);
 	refs->saved += item_plain_length(item) - item->value.len;
 	/* The ID of a damaged item may be wrong, and the item may heal. */
 	if (item->flags & ITEM_COMPRESSED)

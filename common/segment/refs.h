@@ -21,6 +21,7 @@ struct refs {
 	uint64_t version; /* the highest of them */
 	uint64_t dictionaries; /* dictionary_bit() of each that is used */
 	uint64_t saved;	       /* bytes, by compression */
+	uint64_t index_bound;  /* the sum of index_entry_max() */
 	uint64_t last;	       /* offset of the last record; 0: there is none */
 	bool more; /* later keys were left out: see refs_collect_some() */
 };

@@ -82,6 +82,7 @@ struct segment {
 	uint64_t tombstones;	   /* deletions not yet proven superfluous */
 	uint64_t tombstone_newest; /* highest version among them */
 	uint64_t saved;		   /* by compression, in what has no index */
+	uint64_t index_bound;	   /* on the bytes of an index that it lacks */
 	bool tombstones_due;	   /* some may have become superfluous */
 
 	/* For a secondary index (secondary.h): its live items, and how often

@@ -60,6 +60,12 @@ uint64_t segment_index_last(const struct segment_index *ix);
 uint64_t segment_index_version(const struct segment_index *ix);
 uint64_t segment_index_records(const struct segment_index *ix);
 
+/* What the entries of seg->front may take among later ones. */
+static inline uint64_t segment_front_bound(const struct segment *seg)
+{
+	return seg->front != NULL ? segment_index_bytes(seg->front) / 4 * 5 : 0;
+}
+
 /* The dictionary_bit() of each dictionary that any item uses; and the bytes
  * that compression saves of the items that it lists. */
 uint64_t segment_index_dictionaries(const struct segment_index *ix);

@@ -11,17 +11,17 @@
 
 /* clang-format off */
 static const struct duties table[] = {
-/*	 writes program lazy expiry history index spares reserve compacts */
+/*	 writes program lazy expiry history index spares compacts */
 [STORE_SERVER] =
-	{1,     0,      0,   BACK,  1,      1,    1,     1,      BACK},
+	{1,     0,      0,   BACK,  1,      1,    1,     BACK},
 [STORE_DEMAND_SERVER] =
-	{1,     0,      1,   BACK,  1,      1,    1,     1,      BACK},
+	{1,     0,      1,   BACK,  1,      1,    1,     BACK},
 [STORE_WRITER] =
-	{1,     1,      1,   PLACE, 0,      1,    1,     0,      PLACE},
+	{1,     1,      1,   PLACE, 0,      1,    1,     PLACE},
 [STORE_READER] =
-	{0,     1,      1,   NO,    0,      1,    0,     0,      NO},
+	{0,     1,      1,   NO,    0,      1,    0,     NO},
 [STORE_INSPECTOR] =
-	{0,     0,      0,   NO,    0,      0,    0,     0,      NO},
+	{0,     0,      0,   NO,    0,      0,    0,     NO},
 };
 /* clang-format on */
 

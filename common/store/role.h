@@ -27,7 +27,6 @@ struct duties {
 	/* For searches. A reader does so if it may write to the directory. */
 	bool saves_index;
 	bool makes_spares;
-	bool holds_reserve; /* see space.c */
 	enum upkeep compacts;
 };
 

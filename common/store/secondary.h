@@ -86,12 +86,20 @@ struct secondary_home {
 	struct fs *fs;
 	const char *dir;
 	uint64_t store_id;
-	uint64_t reserve; /* disk space that it must leave to the store */
-	bool writable;	  /* false: it must not even try */
-	bool is_snapshot; /* then it may use only these files: */
+	uint64_t reserve; /* disk space that it must leave to the store, */
+	const _Atomic uint64_t *need; /* or this, if it is more; may be NULL */
+	bool writable;		      /* false: it must not even try */
+	bool is_snapshot;	      /* then it may use only these files: */
 	const struct search_file *files;
 	size_t nfiles;
 };
+
+static inline uint64_t secondary_reserve(const struct secondary_home *home)
+{
+	uint64_t need = home->need != NULL ? *home->need : 0;
+
+	return need > home->reserve ? need : home->reserve;
+}
 
 struct secondary_home store_secondary_home(const struct store *s);
 

@@ -1,116 +1,121 @@
 /*
- * space.c - what may still be written when there is little room, or none.
+ * space.c - see space.h.
  *
- * A segment's file gets all its blocks before anything is written to it, so a
- * full disk shows where a file is made, and nothing that was promised depends
- * on that. The same goes for too many open files, a quota or want of memory. It
- * is no failure of the store, but passes: what would need a new file is refused
- * until the background task has made one.
+ * Disk space comes back only by rewriting a segment, which takes space first.
+ * A segment costs its records and its index. Let C be the highest cost of any
+ * segment, D at least that of a smallest one, and U a bound on the indexes that
+ * are not written yet.
  *
- * While the disk has little room (ROOM_LOW), the last two spares are kept back:
+ *	Admission	A write is taken only if C + 2D + U remain available.
+ *			Deletions may use one D, and a sweep the other.
+ *	Sweep		Before a write is refused, the history is given up, the
+ *			active segment ends, and each segment with a dead item
+ *is rewritten; then each with a tombstone. It stops early only because the
+ *write fits, or never could.
  *
- *	one for the log's own entries and for deletions, which have to work on a
- *	full disk, or nobody could make room
- *	one for compaction, whose output has to be somewhere before what it
- *	replaces can go
+ * An output is a subset of its victims, and several are merged only up to C. So
+ * it fits in C, and removing the victims restores C. When no dead value is
+ *left, no tombstone hides anything, and all are dropped. Then only live items
+ *and an empty segment remain: the next deletion fits, and a write fails only if
+ *it, the live data and the reserve exceed the disk.
  *
- * They are files, not a number: what is merely free is taken by others.
+ * Other programs take what is merely free, so the ballast (fs/ballast.h) holds
+ * the reserve. Where they have taken part of it anyway, deletions and
+ *compaction use what is left, and a refusal says how much is missing.
  *
- * Zeros reserve nothing where blocks are copied on write: on btrfs, or on XFS
- * after a reflink copy. There any write may find the disk full. The store is
- * starved then, and refuses to grow until space is free again. Deletions get
- * their space from the reserve, an unnamed file that no copy can share, which
- * is freed piece by piece; and after that from deleting spares.
- *
- * Another program may also fill a large disk before any spare is kept back. So
- * a server holds a reserve on every file system once its store has grown, large
- * enough to compact any segment. The reserve ends with the process. The smaller
- * ballast (fs/ballast.h) does not: it lets a server start, vote, delete, and
- * compact the segments that are nearly empty. Both are freed only when needed,
- * and by as much, because the other program takes whatever is free.
+ * A quota, a lack of descriptors, or a file system that copies on write can
+ *fail a write that was admitted. That is no failure of the store: it refuses to
+ *grow for a moment, and then tries again.
  */
 #include "store/store_internal.h"
 
-#include <assert.h>
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
-/* Below this something is kept back. */
-#define ROOM_LOW ((uint64_t)1 << 30)
+#define TIGHT ((uint64_t)1 << 30)
+#define LOW_PART 4 /* of the log */
 
-/* How often it is asked how much there is, and tried whether there is any. */
 #define LOOK_MS 1000u
 #define TRY_MS 1000u
+/* A sweep that has not advanced for so long is not waited for. */
+#define SWEEP_MS 2000u
+/* A sweep frees this part of the log more, so that the next one is not soon. */
+#define SWEEP_PART 64
 
-/* A segment needs about this part more: for the keys in its side file. */
-#define BESIDE_PART 3
-
-/* What part of a segment's file has to be of no use for compaction to be worth
- * it: when there is no room, and when it is less than this part of the log. */
-#define WASTE_FULL 0.1
-#define WASTE_LOW 0.25
-#define LOW_PART 4
+/* D is this part of the disk, and at most so many of the smallest segments. */
+#define LEAST_PART 32
+#define LEAST_SEGMENTS 4
 
 /* A new segment holds an eighth of the live data: small stores stay small on
  * disk, large ones do not have thousands of files. */
 #define SEGMENT_LIVE_PART 8
-
-/* And where the disk is small, no more than this part of what is free, because
- * some are kept back. */
-#define SEGMENT_ROOM_PART 32
+#define SEGMENT_SURPLUS_PART 64
+/* A segment for large records has this part more, for small ones. */
+#define MARGIN_PART 64
 
 /* Zeros spare each sync a journal commit, but double what is written. From this
  * size of a group on, the commit costs less. */
 #define GROUP_LARGE (64u << 10)
 
-/* The ballast has this size, and parts of the log's. XFS creates no file with
- * less than a few hundred KiB free. */
+/* Beside the reserve. XFS creates no file with less than a few hundred KiB. */
 #define BALLAST_MIN ((uint64_t)256 << 10)
 #define BALLAST_MIN_COW ((uint64_t)768 << 10)
+/* While no server runs and the disk has room, it is this part of the log. */
 #define BALLAST_PART 32
-#define TOMBSTONES_PART 6
 
+/* For a file's header, and for rounding it to blocks. */
+#define FILE_SLACK ((uint64_t)FS_DIRECT_ALIGN)
 /* Enough for a small file, or for the metadata of a large one. */
-#define SLACK ((uint64_t)16 << 10)
+#define DRAW_SLACK ((uint64_t)16 << 10)
 
-/* The unit of segment sizes when the reserve is nearly used up. */
-#define SEGMENT_LAST_RESORT ((uint64_t)32 << 10)
+void space_init(struct store *s)
+{
+	s->space.sum = (struct space_sum){
+		.available = INT64_MAX,
+		.least = LEAST_SEGMENTS * s->options.segment_min,
+		.surplus = INT64_MAX,
+	};
+}
 
-/* A segment for large records has this part more, for small ones between them.
- */
-#define MARGIN_PART 64
+/* ---- segments ---- */
+
+static uint64_t smallest_segment(const struct store *s)
+{
+	const struct space_sum *sum = &s->space.sum;
+	uint64_t size = s->options.segment_min;
+
+	while (size > SEGMENT_TINY &&
+	       (size > sum->least / 2 || size > sum->available / 4))
+		size = roundup(size / 2, FS_DIRECT_ALIGN);
+	return size;
+}
 
 static uint64_t with_margin(uint64_t bytes)
 {
-	return roundup(bytes + bytes / MARGIN_PART, FS_DIRECT_ALIGN);
+	return roundup(bytes + (bytes / MARGIN_PART), FS_DIRECT_ALIGN);
 }
 
 uint64_t store_segment_size(const struct store *s, uint64_t need)
 {
-	uint64_t size = s->options.segment_min;
-	uint64_t want = segments_live_bytes(&s->segs) / SEGMENT_LIVE_PART;
-	bool troubled = s->segs.active != NULL && s->segs.active->failed;
+	uint64_t size = smallest_segment(s);
+	uint64_t want = MIN(segments_live_bytes(&s->segs) / SEGMENT_LIVE_PART,
+			    (uint64_t)MAX(s->space.sum.surplus, 0) /
+				    SEGMENT_SURPLUS_PART);
 
-	/* Each program that opens the store on demand reads the active one. */
-	if (store_is_partial(s) || s->work.tidy.is_on)
+	/* Each program that opens the store on demand reads the active one.
+	 * After a failed sync every moment counts. */
+	if (store_is_partial(s) || s->work.tidy.is_on ||
+	    (s->segs.active != NULL && s->segs.active->failed))
 		want = 0;
-	if (want > s->space.free / SEGMENT_ROOM_PART)
-		want = s->space.free / SEGMENT_ROOM_PART;
-	/* After a failed sync every moment counts: a small new file. */
-	while (!troubled && size < want && size < s->options.segment_max)
+	while (size < want && size < s->options.segment_max)
 		size *= 2;
-	if (need != 0 && s->space.starved && fs_is_shared(s->fs) &&
-	    s->space.free < MAX(size, need) &&
-	    s->space.reserve_size < 4 * MAX(size, need))
-		return roundup(need, SEGMENT_LAST_RESORT);
 	if (need > size)
 		return with_margin(need);
 	/* A large record is mostly followed by others of its size. */
 	if (need > s->options.segment_min && !s->space.tight)
-		return MIN(size, with_margin(size - size % need));
+		return MIN(size, with_margin(size - (size % need)));
 	return size;
 }
 
@@ -123,505 +128,398 @@ bool space_allocates(const struct store *s)
 	return s->space.group_bytes >= large && !s->space.tight;
 }
 
-bool store_is_full(const struct store *s, const char **why)
+static bool is_front_complete(const struct segment *seg)
 {
-	const struct group *g = TAILQ_FIRST(&s->commit.groups);
-	bool full =
-		s->space.full || s->space.starved || (g != NULL && g->refused);
-
-	*why = full ? s->space.full_why : "";
-	return full;
+	return seg->front != NULL && segment_index_end(seg->front) == seg->tail;
 }
 
-bool space_is_short(int r)
+/* NULL: its index is yet to be written. */
+static const struct segment_index *final_index(const struct segment *seg)
 {
-	switch (r) {
-	case -ENOSPC:
-	case -EDQUOT:
-	case -EFBIG:
-	case -EMFILE:
-	case -ENFILE:
-	case -ENOMEM:
-		return true;
-	default:
+	return seg->index == NULL && segment_full(seg) && is_front_complete(seg)
+		       ? seg->front
+		       : seg->index;
+}
+
+uint64_t space_index_bytes(const struct segment *seg)
+{
+	const struct segment_index *ix = final_index(seg);
+
+	return FILE_SLACK +
+	       (ix != NULL ? segment_index_bytes(ix)
+			   : MIN(seg->index_bound, with_margin(seg->tail)));
+}
+
+bool space_has_dead(const struct segment *seg)
+{
+	return seg->tail - SEGMENT_RECORDS_AT >
+	       seg->live + seg->tombstones + (seg->records * RECORD_HEADER);
+}
+
+static bool can_copy(const struct store *s, const struct segment *seg)
+{
+	return seg->live + space_index_bytes(seg) + FILE_SLACK <
+	       s->space.sum.available;
+}
+
+static bool is_overdrawn(const struct space_sum *sum)
+{
+	return sum->surplus < -2 * (int64_t)sum->least;
+}
+
+bool space_is_overdrawn(const struct store *s)
+{
+	return is_overdrawn(&s->space.sum);
+}
+
+/* Without the reserve, the rest of its file may be all that deletions have. */
+bool space_gains_by_ending(const struct store *s, const struct segment *seg)
+{
+	const struct space_sum *sum = &s->space.sum;
+
+	if (is_overdrawn(sum) && seg->tail < (seg->live / 2 * 3) +
+						     seg->tombstones +
+						     (seg->header.size / 4))
 		return false;
+	return (space_has_dead(seg) || seg->tombstones != 0 ||
+		(seg->index == NULL && seg->index_bound > sum->least)) &&
+	       can_copy(s, seg);
+}
+
+static bool may_gain(const struct store *s, const struct segment *seg)
+{
+	if (segment_full(seg) && seg->index == NULL)
+		return space_index_bytes(seg) < s->space.sum.available;
+	if (!segment_sealed(seg))
+		return space_gains_by_ending(s, seg);
+	return (space_has_dead(seg) ||
+		(seg->tombstones != 0 && seg->tombstones_due)) &&
+	       can_copy(s, seg);
+}
+
+/* ---- the sum ---- */
+
+static bool knows_accounts(const struct store *s)
+{
+	return !store_is_partial(s) || s->is_surveyed;
+}
+
+static uint64_t ballast_min(const struct store *s)
+{
+	if (!fs_is_shared(s->fs))
+		return 0;
+	return s->space.copies_on_write ? BALLAST_MIN_COW : BALLAST_MIN;
+}
+
+static uint64_t reserve_of(const struct space_sum *sum)
+{
+	return sum->largest + (2 * sum->least) + sum->unwritten;
+}
+
+/* Segments of the log with a number above `last` are left out. */
+static struct space_sum add_up(const struct store *s, uint64_t last)
+{
+	const struct space *sp = &s->space;
+	struct space_sum sum = {0};
+	uint64_t planned = 0, used = 0;
+	const struct group *g;
+
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		uint64_t index, size;
+
+		if (seg->state == SEGMENT_FORMING ||
+		    (!seg->header.compacted && seg->header.number > last))
+			continue;
+		index = space_index_bytes(seg);
+		size = segment_full(seg) ? seg->header.size : seg->tail;
+		sum.largest = MAX(sum.largest, seg->tail + index);
+		sum.unwritten += final_index(seg) == NULL ? index : 0;
+		sum.garbage += size - MIN(size, SEGMENT_RECORDS_AT + seg->live);
+		used += seg->tail;
 	}
+	TAILQ_FOREACH (g, &s->commit.groups, next)
+		if (g->opens && g->spare.path == NULL &&
+		    g->seg->header.number <= last)
+			planned += g->seg->header.size;
+	sum.available = MIN(sp->free, INT64_MAX / 2) + sp->ballast_left +
+			spares_bytes(&s->spares) + sp->copy_bytes;
+	sum.least = MAX(MIN((sum.available + used) / LEAST_PART,
+			    LEAST_SEGMENTS * s->options.segment_min),
+			2 * MIN(s->options.segment_min, SEGMENT_TINY));
+	sum.surplus = (int64_t)sum.available -
+		      (int64_t)(planned + reserve_of(&sum) + ballast_min(s));
+	sum.available -= MIN(sum.available, planned);
+	return sum;
 }
 
-static void look(struct store *s)
-{
-	s->space.free = fs_room(s->fs, s->dir);
-	s->space.lacks_inodes =
-		s->space.free == 0 && fs_lacks_inodes(s->fs, s->dir);
-	s->space.checked_ms = store_now(s);
-	/* Of a quota the file system may say nothing. */
-	s->space.tight =
-		s->space.free < ROOM_LOW ||
-		(s->space.tight && (s->space.full || s->space.starved));
-	if (s->space.tight && fs_is_shared(s->fs))
-		s->space.ballast_left =
-			ballast_available(s->fs, s->dir, BALLAST_COMPACTION);
-}
-
-static void set_full(struct space *sp, const char *why)
-{
-	sp->full = true;
-	snprintf(sp->full_why, sizeof(sp->full_why), "%s", why);
-}
-
-void space_note(struct store *s, int r, uint64_t size, const char *why)
-{
-	/* Memory may be there for the next one, and room for a smaller one. But
-	 * what cannot be taken back has to wait a moment, or it would be tried
-	 * all the time. */
-	if (!s->ident.replicated &&
-	    (r == -ENOMEM || size > store_segment_size(s, 0)))
-		return;
-	set_full(&s->space, why);
-	s->space.full_ms = store_now(s);
-	s->space.tight = s->space.tight || space_is_out(r);
-}
-
-void space_made(struct space *sp)
-{
-	sp->checked_ms = 0;
-	sp->full_ms = 0;
-}
-
-bool space_has_grown(struct store *s, uint64_t before)
-{
-	if (fs_room(s->fs, s->dir) < before + s->options.segment_min)
-		return false;
-	space_made(&s->space);
-	s->space.starved_ms = s->space.drawn_ms = 0;
-	return true;
-}
-
-/* A file could not be made just now. */
-static bool is_shut(const struct store *s)
-{
-	return store_now(s) - s->space.full_ms < TRY_MS;
-}
-
-static void size_text(char text[8], uint64_t bytes)
+static const char *size_text(char text[8], uint64_t bytes)
 {
 	humanize_number(text, 6, (int64_t)bytes, "", HN_AUTOSCALE,
 			HN_DECIMAL | HN_NOSPACE | HN_B);
+	return text;
 }
 
-static int no_room(const struct store *s, uint64_t wanted)
+static void describe(const struct store *s, uint64_t goal, const char *advice,
+		     char why[ERR_TEXT_MAX])
 {
-	char want[8], have[8];
+	const struct space *sp = &s->space;
+	char sizes[3][8];
 
-	size_text(want, wanted);
-	size_text(have, s->space.free);
-	return err_set(KV_EFULL,
-		       "the disk is full: %s needed in '%s', %s free; free "
-		       "some disk space or delete keys%s%s",
-		       want, s->dir, have,
-		       s->space.free == 0 ? " (see 'df' and 'df -i')" : "",
+	(void)snprintf(why, ERR_TEXT_MAX,
+		       "the disk is full: %s more is needed in '%s', which has "
+		       "%s free%s "
+		       "and keeps %s for compaction; %s%s",
+		       size_text(sizes[0],
+				 (uint64_t)((int64_t)goal - sp->sum.surplus)),
+		       s->dir, size_text(sizes[1], sp->sum.available),
+		       sp->free == 0 ? " (see 'df' and 'df -i')" : "",
+		       size_text(sizes[2], reserve_of(&sp->sum)), advice,
 		       fs_has_readers(s->fs)
 			       ? "; a running reader keeps the space of "
 				 "deleted keys until it exits"
 			       : "");
 }
 
-/* ---- reserve and ballast ---- */
+#define FREE_SOME "free some disk space or delete keys"
 
-static uint64_t largest_spare(const struct space *sp)
+/* Whether a large write could not fit, while small ones do. Garbage counts four
+ * times: with its index, and again in C. */
+static bool is_hopeless(const struct store *s, uint64_t goal)
 {
-	uint64_t size = 0;
+	const struct space_sum *sum = &s->space.sum;
 
-	for (unsigned i = 0; i < sp->nspares; i++)
-		if (sp->spares[i].size > size)
-			size = sp->spares[i].size;
-	return size;
+	return knows_accounts(s) && !s->space.is_short &&
+	       (int64_t)goal - sum->surplus >
+		       (int64_t)((4 * sum->garbage) + (2 * sum->unwritten));
 }
 
-/* Compaction has to be able to copy what is live in any segment. */
-static uint64_t largest_segment(const struct store *s)
+/* The surplus that one more of the smallest segments can take. */
+static uint64_t least_goal(const struct store *s)
 {
-	uint64_t size = store_segment_size(s, 0);
+	return 2 * smallest_segment(s);
+}
 
+static bool has_work(const struct store *s)
+{
+	return (s->space.goal != 0 || s->space.is_short) &&
+	       (s->space.may_gain || s->work.compaction != NULL);
+}
+
+void space_look(struct store *s)
+{
+	struct space *sp = &s->space;
+	bool had_work = has_work(s);
+
+	sp->checked_ms = store_now(s);
+	sp->free = fs_room(s->fs, s->dir);
+	sp->lacks_inodes = sp->free == 0 && fs_lacks_inodes(s->fs, s->dir);
+	sp->ballast_left = 0;
+	sp->sum = add_up(s, UINT64_MAX);
+	/* Of a quota the file system may say nothing. */
+	sp->tight = sp->sum.surplus < (int64_t)TIGHT ||
+		    (sp->tight && (sp->full || sp->starved));
+	if (sp->tight && fs_is_shared(s->fs)) {
+		sp->ballast_left = ballast_size(s->fs, s->dir);
+		sp->sum = add_up(s, UINT64_MAX);
+	}
+	sp->may_gain = !knows_accounts(s);
 	SEGMENTS_FOREACH (seg, &s->segs)
-		if (seg != s->segs.output && seg->header.size > size)
-			size = seg->header.size;
-	return size < s->options.segment_max ? size : s->options.segment_max;
+		sp->may_gain |= sp->tight && seg->state != SEGMENT_FORMING &&
+				may_gain(s, seg);
+	sp->credit = sp->sum.surplus;
+	sp->need = reserve_of(&sp->sum);
+	sp->is_short = sp->sum.surplus < (int64_t)least_goal(s);
+	if (sp->goal != 0 &&
+	    (is_hopeless(s, sp->goal) ||
+	     sp->sum.surplus >=
+		     (int64_t)(sp->goal +
+			       (segments_used_bytes(&s->segs) / SWEEP_PART))))
+		sp->goal = 0;
+	if (!had_work)
+		sp->sweep_ms = sp->checked_ms;
+	if (sp->is_short && !sp->full && !sp->starved)
+		describe(s, least_goal(s), FREE_SOME, sp->full_why);
 }
 
-void space_starve(struct store *s, const char *why)
+void space_look_again(struct store *s, uint64_t now_ms)
 {
 	struct space *sp = &s->space;
 
-	sp->starved = sp->tight = true;
-	sp->starved_ms = store_now(s);
-	snprintf(sp->full_why, sizeof(sp->full_why), "%s", why);
+	if (sp->checked_ms == 0 || now_ms - sp->checked_ms >= LOOK_MS)
+		space_look(s);
+	if (sp->starved && now_ms - sp->starved_ms >= TRY_MS &&
+	    sp->free >= smallest_segment(s)) {
+		sp->starved = false;
+		space_look(s);
+	}
 }
 
-static bool starved_just_now(const struct store *s)
+bool store_is_sweeping(const struct store *s)
 {
-	return s->space.starved && store_now(s) - s->space.starved_ms < TRY_MS;
+	if (s->duties.is_program)
+		return !s->space.is_swept;
+	return has_work(s) && store_now(s) - s->space.sweep_ms < SWEEP_MS;
 }
 
-/* Freed space is not reserved again before it could be used. */
-static bool drew_just_now(const struct store *s)
-{
-	return store_now(s) - s->space.drawn_ms < TRY_MS;
-}
-
-static uint64_t reserve_for_deletions(const struct store *s)
-{
-	return STORE_RESERVE_SEGMENTS * s->options.segment_min;
-}
-
-static uint64_t whole_reserve(const struct store *s)
+bool store_is_full(const struct store *s, const char **why)
 {
 	const struct space *sp = &s->space;
-	uint64_t least = sp->needs_reserve ? reserve_for_deletions(s) : 0;
-	uint64_t size;
+	const struct group *g = TAILQ_FIRST(&s->commit.groups);
+	bool full = sp->full || sp->starved || (g != NULL && g->refused) ||
+		    (sp->is_short &&
+		     (s->duties.is_program || !store_is_sweeping(s)));
 
-	if (!fs_is_shared(s->fs) || !s->duties.holds_reserve ||
-	    segments_used_bytes(&s->segs) < s->options.segment_min / 2)
-		return least;
-	size = largest_segment(s);
-	size += size / BESIDE_PART + reserve_for_deletions(s);
-	if (!sp->tight)
-		return size;
-	/* Spares take over its job. */
-	size -= MIN(size, largest_spare(sp));
-	return MAX(least, MIN(size, sp->reserve_size));
+	*why = full ? sp->full_why : "";
+	return full;
 }
 
-static void shrink_reserve(struct space *sp, uint64_t size)
+bool space_would_suffice(const struct store *s, uint64_t garbage)
 {
-	if (size == 0 || file_truncate(sp->reserve, size) != 0) {
-		file_close(sp->reserve);
-		sp->reserve = NULL;
-		size = 0;
-	}
-	sp->reserve_size = size;
+	const struct space_sum *sum = &s->space.sum;
+
+	return !is_overdrawn(sum) &&
+	       sum->surplus + (int64_t)garbage >= (int64_t)(2 * least_goal(s));
 }
 
-bool space_free(struct store *s, uint64_t bytes, enum ballast_priority priority)
-{
-	struct space *sp = &s->space;
-	uint64_t had = sp->reserve_size, left;
-
-	/* File systems copy more than is written: XFS 128 KiB by default. */
-	bytes += sp->needs_reserve && had != 0 ? s->options.segment_min / 2
-					       : SLACK;
-	left = had - MIN(had, bytes);
-	if (had != 0 && fs_is_shared(s->fs) && !file_release(sp->reserve, left))
-		left = 0;
-	shrink_reserve(sp, left);
-	if (sp->needs_reserve)
-		sp->drawn = MIN(sp->drawn + had - sp->reserve_size,
-				reserve_for_deletions(s));
-	if (!fs_is_shared(s->fs))
-		return had != 0;
-	if (!ballast_free(s->fs, s->dir, bytes - MIN(had, bytes), priority) &&
-	    had == 0)
-		return false;
-	sp->drawn_ms = store_now(s);
-	sp->ballast_size = 0;
-	return true;
-}
-
-bool space_rescue(struct store *s, uint64_t bytes,
-		  enum ballast_priority priority)
-{
-	bool freed;
-
-	if (!fs_is_shared(s->fs))
-		return false;
-	look(s);
-	freed = s->space.tight && space_free(s, bytes, priority);
-	/* Otherwise new segments take the inodes that compaction gives back,
-	 * until the ballast has none left for it. */
-	if (s->space.lacks_inodes && ballast_is_low(s->fs, s->dir)) {
-		(void)no_room(s, MAX(bytes, SLACK));
-		space_starve(s, err_text());
-	}
-	return freed;
-}
-
-/* A server goes on writing, and so has to replace the active segment's index.
- */
-static bool is_indexed(const struct store *s, const struct segment *seg)
-{
-	return seg->index != NULL || seg->header.compacted ||
-	       (s->duties.is_program && seg->front != NULL &&
-		segment_index_end(seg->front) == seg->tail);
-}
-
-uint64_t space_wants_ballast(const struct store *s)
+bool space_is_wanted(const struct store *s)
 {
 	const struct space *sp = &s->space;
-	uint64_t size = 0;
 
-	/* Most programs that come for one write do not look at it. */
-	if (!fs_is_shared(s->fs) || drew_just_now(s) ||
-	    (s->duties.is_program && !sp->has_sealed) ||
-	    (sp->tight && s->work.compaction != NULL))
-		return 0;
-	/* A segment is compacted only after it was indexed. */
-	SEGMENTS_FOREACH (seg, &s->segs)
-		size += is_indexed(s, seg) ? seg->durable / BALLAST_PART
-					   : seg->durable / BESIDE_PART;
-	/* Registers have no prefix tombstones: each key needs its own. */
-	if (s->ident.registers)
-		size += MIN(segments_used_bytes(&s->segs) / TOMBSTONES_PART,
-			    reserve_for_deletions(s));
-	size = MIN(size, s->options.segment_max) +
-	       (sp->needs_reserve ? BALLAST_MIN_COW : BALLAST_MIN);
-	size = roundup(size, SLACK);
-	return size > sp->ballast_size / 4 * 5 || size < sp->ballast_size / 2
-		       ? size
-		       : 0;
+	return sp->goal != 0 || sp->full || sp->starved ||
+	       (sp->is_short && !s->duties.is_program);
 }
 
-/* Whether a segment and so many more bytes are free. */
-static bool has_free(const struct store *s, uint64_t more)
+bool space_is_low(const struct store *s)
 {
-	return s->space.free >= s->options.segment_min + more;
+	return space_is_wanted(s) ||
+	       (s->space.tight &&
+		s->space.sum.surplus <
+			(int64_t)(segments_used_bytes(&s->segs) / LOW_PART));
 }
 
-/* Growth resumes when what was drawn from the reserve can be put back. */
-static bool has_recovered(const struct store *s)
+uint64_t space_for_output(const struct store *s)
 {
-	return has_free(s, s->space.drawn);
+	const struct space *sp = &s->space;
+	uint64_t kept = fs_is_shared(s->fs) ? BALLAST_SHARE + FILE_SLACK : 0;
+
+	/* The ballast has an inode for it. */
+	return sp->lacks_inodes
+		       ? TIGHT
+		       : sp->sum.available - MIN(sp->sum.available, kept);
 }
 
-void space_trim_reserve(struct store *s)
+uint64_t space_for_merge(const struct store *s)
 {
-	if (s->space.tight && whole_reserve(s) < s->space.reserve_size)
-		shrink_reserve(&s->space, whole_reserve(s));
+	return s->space.tight
+		       ? MIN(MAX(s->space.sum.largest, smallest_segment(s)),
+			     s->options.segment_max)
+		       : s->options.segment_max;
 }
 
-bool space_renews_reserve(struct store *s, struct spare *renewal)
+/* ---- admission ---- */
+
+static bool fits_active(const struct store *s, uint64_t size)
+{
+	const struct segment *seg = s->segs.active;
+
+	return seg != NULL && !segment_full(seg) &&
+	       size <= seg->header.size - seg->tail;
+}
+
+/* By how much the record lowers the surplus, with a new `file` unless 0. */
+static uint64_t cost_of(const struct store *s, const struct space_request *w,
+			uint64_t file)
+{
+	const struct segment *seg = s->segs.active;
+	uint64_t segment = w->size + w->index +
+			   (file != 0 ? SEGMENT_RECORDS_AT + FILE_SLACK
+				      : seg->tail + space_index_bytes(seg));
+
+	return file + (file != 0 ? FILE_SLACK : 0) + w->index + segment -
+	       MIN(segment, s->space.sum.largest);
+}
+
+static int refuse(const struct store *s, const struct space_request *w,
+		  uint64_t goal)
+{
+	char why[ERR_TEXT_MAX];
+
+	describe(s, goal,
+		 w->use == SPACE_DELETIONS
+			 ? "delete fewer keys at once, as with 'kv-del --chunk'"
+		 : w->n > 1 && !s->space.is_short
+			 ? "free some disk space, or split the write, as with "
+			   "'kv-set --chunk'"
+			 : FREE_SOME,
+		 why);
+	return err_set(KV_EFULL, "%s", why);
+}
+
+static int admit_exactly(struct store *s, const struct space_request *w)
 {
 	struct space *sp = &s->space;
-	uint64_t size = sp->cannot_reserve ? 0 : whole_reserve(s);
+	uint64_t need = w->size + SEGMENT_RECORDS_AT, file = 0, cost;
+	int64_t goal, least;
 
-	/* What it has must not be given up for space that is gone. */
-	if (sp->reserve != NULL && sp->reserve_size != size)
-		look(s);
-	if (sp->reserve_size == size || sp->starved || drew_just_now(s) ||
-	    (size < sp->reserve_size ? sp->tight
-				     : !has_free(s, size - sp->reserve_size)))
-		return false;
-	*renewal = (struct spare){.file = sp->reserve, .size = size};
-	sp->reserve = NULL;
-	sp->reserve_size = sp->drawn = 0;
-	return true;
-}
-
-/* ---- spares ---- */
-
-/* How many are not for this purpose. What compaction has now it gives back. */
-static unsigned kept_back(const struct store *s, enum space_use use)
-{
-	if (!s->space.tight || s->commit.relocating != 0)
-		return 0;
-	return (use == SPACE_GROWTH ? 2u : 1u) - s->space.lent;
-}
-
-/* The smallest that will do; or s->space.nspares: none. */
-static unsigned find_spare(const struct store *s, uint64_t size,
-			   enum space_use use)
-{
-	unsigned best = s->space.nspares;
-
-	if (s->space.nspares <= kept_back(s, use))
-		return best;
-	for (unsigned i = 0; i < s->space.nspares; i++)
-		if (s->space.spares[i].size >= size &&
-		    (best == s->space.nspares ||
-		     s->space.spares[i].size < s->space.spares[best].size))
-			best = i;
-	return best;
-}
-
-static struct spare take(struct space *sp, unsigned i)
-{
-	struct spare taken = sp->spares[i];
-
-	sp->spares[i] = sp->spares[--sp->nspares];
-	return taken;
-}
-
-void space_take_spare(struct store *s, struct group *g, uint64_t size,
-		      enum space_use use)
-{
-	unsigned i = find_spare(s, size, use);
-
-	if (i == s->space.nspares)
-		return;
-	g->spare = take(&s->space, i);
-	g->seg->header.size = g->spare.size;
-}
-
-static void drop(struct store *s, struct spare *spare)
-{
-	if (spare->file != NULL)
-		(void)!fs_unlink(s->fs, spare->path);
-	file_close(spare->file);
-	free(spare->path);
-}
-
-void space_give_back(struct store *s, struct spare *spare)
-{
-	struct spare *place = &s->space.spares[s->space.nspares];
-
-	if (spare->file == NULL) {
-		free(spare->path);
-	} else if (s->space.nspares < STORE_SPARES) {
-		*place = *spare;
-		s->space.nspares++;
-	} else {
-		/* The smallest goes. */
-		for (unsigned i = 0; i < s->space.nspares; i++)
-			if (s->space.spares[i].size < spare->size &&
-			    (place == &s->space.spares[s->space.nspares] ||
-			     s->space.spares[i].size < place->size))
-				place = &s->space.spares[i];
-		if (place == &s->space.spares[s->space.nspares])
-			place = spare;
-		drop(s, place);
-		if (place != spare)
-			*place = *spare;
+	space_look(s);
+	if (!fits_active(s, w->size) &&
+	    (file = spares_size_for(s, need)) == 0) {
+		if (space_is_shut(s))
+			return err_set(KV_EFULL, "%s", sp->full_why);
+		file = store_segment_size(s, need);
 	}
-	*spare = (struct spare){0};
+	cost = cost_of(s, w, file);
+	least = (int64_t)sp->sum.least;
+	goal = (int64_t)cost - (w->use == SPACE_DELETIONS ? least : 0);
+	sp->credit -= (int64_t)cost;
+	if (sp->sum.surplus >= goal)
+		return 0;
+	if (!is_hopeless(s, (uint64_t)goal))
+		sp->goal = MAX(sp->goal,
+			       MAX((uint64_t)MAX(goal, 0), least_goal(s)));
+	/* Others have taken part of the reserve. Only deletions can help. */
+	if (w->use == SPACE_DELETIONS && file <= sp->sum.available &&
+	    (is_overdrawn(&sp->sum) ||
+	     (!store_is_sweeping(s) && w->size <= smallest_segment(s))))
+		return 0;
+	sp->credit = sp->sum.surplus;
+	return refuse(s, w, (uint64_t)goal);
 }
 
-void space_shed_spares(struct store *s, unsigned keep)
+int space_admit(struct store *s, const struct space_request *w)
 {
 	struct space *sp = &s->space;
+	int64_t most = (int64_t)(w->size + (2 * w->index));
+	int r = 0;
 
-	while (sp->nspares > keep) {
-		struct spare spare = take(sp, 0);
-
-		if (sp->nshed < STORE_SPARES &&
-		    fs_unlink(s->fs, spare.path) == 0) {
-			sp->shed[sp->nshed++] = spare.file;
-			spare.file = NULL;
-		}
-		drop(s, &spare);
-	}
-}
-
-static void drop_smallest_spare(struct store *s)
-{
-	unsigned least = 0;
-	struct spare spare;
-
-	for (unsigned i = 1; i < s->space.nspares; i++)
-		if (s->space.spares[i].size < s->space.spares[least].size)
-			least = i;
-	spare = take(&s->space, least);
-	drop(s, &spare);
-}
-
-bool store_give_room(struct store *s)
-{
-	if (space_free(s, 0, BALLAST_STATE))
-		return true;
-	if (s->space.nspares == 0)
-		return false;
-	drop_smallest_spare(s);
-	return true;
-}
-
-/* ---- the log ---- */
-
-/* What segments that were begun in memory will take. */
-static uint64_t planned(const struct store *s)
-{
-	const struct group *g;
-	uint64_t sum = 0;
-
-	TAILQ_FOREACH (g, &s->commit.groups, next)
-		if (g->opens && g->spare.path == NULL)
-			sum += g->seg->header.size;
-	return sum;
-}
-
-/* Whether a new file of that size can be expected to be made, and leaves room
- * for what is kept back. */
-static int room_for_file(struct store *s, uint64_t size, enum space_use use)
-{
-	uint64_t wanted = size + size / BESIDE_PART + planned(s);
-	unsigned keep = kept_back(s, use);
-
-	if (s->segs.active != NULL && s->space.nspares < keep)
-		wanted += (keep - s->space.nspares) * store_segment_size(s, 0);
-	return s->space.free >= wanted ? 0 : no_room(s, wanted);
-}
-
-/* Frees space for a segment that must not be refused, if the disk lacks it. */
-static bool draw_segment(struct store *s, uint64_t need, enum space_use use,
-			 uint64_t *size)
-{
-	struct space *sp = &s->space;
-	uint64_t held, free = is_shut(s) ? 0 : sp->free;
-
-	if (!sp->tight || !fs_is_shared(s->fs) ||
-	    (!is_shut(s) && room_for_file(s, *size, use) == 0))
-		return false;
-	held = sp->reserve_size + ballast_available(s->fs, s->dir, BALLAST_LOG);
-	if (need > free + held)
-		return false;
-	(void)no_room(s, *size);
-	space_starve(s, err_text());
-	*size = store_segment_size(s, need);
-	if (*size > free + held ||
-	    (*size > free && !space_draw(s, *size - free)))
-		return false;
-	space_made(sp);
-	return true;
-}
-
-int space_for_segment(struct store *s, uint64_t need, enum space_use use,
-		      uint64_t *size)
-{
-	unsigned i;
-	int r;
-
-	look(s);
-	i = find_spare(s, need, use);
-	*size = i < s->space.nspares ? s->space.spares[i].size
-				     : store_segment_size(s, need);
-	if (i < s->space.nspares ||
-	    (use != SPACE_GROWTH && draw_segment(s, need, use, size)) ||
-	    use == SPACE_ENTRIES)
-		return 0;
-	/* The flush will draw on the reserve. */
-	if (use == SPACE_DELETIONS && *size < s->space.reserve_size &&
-	    !is_shut(s))
-		return 0;
-	r = is_shut(s) ? err_set(KV_EFULL, "%s", s->space.full_why)
-		       : room_for_file(s, *size, use);
-	if (r != 0 && !is_shut(s) && *size == store_segment_size(s, 0))
-		set_full(&s->space, err_text());
-	if (r != 0 && use == SPACE_DELETIONS)
-		r = err_set(KV_EFULL,
-			    "not enough disk space in '%s' to record the "
-			    "deletions: delete fewer keys at once, or retry "
-			    "after compaction",
-			    s->dir);
+	if (w->use == SPACE_GROWTH && (sp->refuses[0] != '\0' || sp->starved))
+		return err_set(KV_EFULL, "%s",
+			       sp->starved ? sp->full_why : sp->refuses);
+	if (w->use == SPACE_ENTRIES ||
+	    (sp->checked_ms != 0 && fits_active(s, w->size) &&
+	     sp->credit - most >=
+		     (w->use == SPACE_DELETIONS ? -(int64_t)sp->sum.least : 0)))
+		sp->credit -= most;
+	else
+		r = admit_exactly(s, w);
+	sp->is_swept &= r != 0;
 	return r;
 }
 
-int space_for_growth(const struct store *s)
+/* A node leaves entries unacknowledged rather than use C, unless others have.
+ * Those that add no data wait only for a compaction: the next may need them. */
+static bool would_use_compaction_space(const struct store *s,
+				       const struct group *g)
 {
-	if (s->space.refuses[0] != '\0')
-		return err_set(KV_EFULL, "%s", s->space.refuses);
-	/* Where nothing could be kept back, the rest of the segment is. */
-	return s->space.starved ||
-			       (s->space.full &&
-				s->space.nspares < kept_back(s, SPACE_GROWTH))
-		       ? err_set(KV_EFULL, "%s", s->space.full_why)
-		       : 0;
+	uint64_t number = g->seg->header.number;
+	struct space_sum with, without;
+
+	if (!s->ident.replicated || !is_overdrawn(&s->space.sum) ||
+	    !(g->grows || s->work.compaction != NULL))
+		return false;
+	with = add_up(s, number);
+	without = add_up(s, number - 1);
+	return is_overdrawn(&with) && !is_overdrawn(&without);
 }
 
 bool space_is_awaited(const struct store *s)
@@ -630,138 +528,141 @@ bool space_is_awaited(const struct store *s)
 
 	if (s->commit.flush != NULL || g == NULL)
 		return false;
-	if (g->refused && starved_just_now(s))
+	if (g->refused && s->space.starved &&
+	    store_now(s) - s->space.starved_ms < TRY_MS)
 		return true;
-	return g->opens && g->spare.path == NULL && is_shut(s) &&
-	       find_spare(s, g->seg->tail, SPACE_ENTRIES) == s->space.nspares;
+	return g->opens && (would_use_compaction_space(s, g) ||
+			    (g->spare.path == NULL && space_is_shut(s) &&
+			     spares_size_for(s, g->seg->tail) == 0));
 }
 
-/* ---- background work ---- */
+/* ---- failures ---- */
 
-/* Whether the next segment should have its file by now. */
-static bool next_is_due(const struct store *s)
+bool space_is_short(int r)
 {
-	const struct segment *seg = s->segs.active;
-
-	return s->space.full || (seg != NULL && !segment_full(seg) &&
-				 seg->tail > seg->header.size / 2);
+	return space_is_out(r) || r == -EFBIG || r == -EMFILE || r == -ENFILE ||
+	       r == -ENOMEM;
 }
 
-static bool has_room_for(const struct space *sp, uint64_t size)
-{
-	return sp->free >= size + size / BESIDE_PART;
-}
-
-uint64_t space_wants_spare(struct store *s, uint64_t now_ms)
-{
-	bool next = next_is_due(s), keeps;
-	uint64_t size, large;
-	unsigned want;
-
-	if (s->space.checked_ms == 0 || now_ms - s->space.checked_ms >= LOOK_MS)
-		look(s);
-	if (s->space.starved && (starved_just_now(s) || !has_recovered(s)))
-		return 0;
-	s->space.starved = false;
-	keeps = s->space.tight &&
-		(next || (s->segs.active != NULL &&
-			  s->segs.active->header.prev_number != 0));
-	want = next + (keeps ? kept_back(s, SPACE_GROWTH) : 0);
-	if (s->space.nspares >= want)
-		s->space.full = false;
-	if (is_shut(s) || drew_just_now(s))
-		return 0;
-	large = keeps ? largest_segment(s) : 0;
-	if (largest_spare(&s->space) < large &&
-	    has_room_for(&s->space, large)) {
-		look(s); /* that segment may have been made since */
-		if (has_room_for(&s->space, large))
-			return large;
-	}
-	size = store_segment_size(s, 0);
-	if (s->space.nspares >= want || has_room_for(&s->space, size))
-		return s->space.nspares < want ? size : 0;
-	if (next && !s->space.full) {
-		(void)!no_room(s, size + size / BESIDE_PART);
-		set_full(&s->space, err_text());
-	}
-	return 0;
-}
-
-/* ---- compaction ---- */
-
-/* Commits wait while a file is deleted, and while a new one is filled. So a
- * busy store keeps all the files that it can use again. */
-unsigned space_recycles(const struct store *s)
-{
-	const struct space *sp = &s->space;
-
-	if (sp->starved || s->work.tidy.is_on)
-		return 0;
-	if (sp->tight)
-		return sp->nspares < STORE_SPARES;
-	return s->work.tidy.is_busy ? STORE_SPARES - sp->nspares
-				    : sp->nspares == 0;
-}
-
-bool space_is_wanted(const struct store *s)
-{
-	return s->space.full || s->space.starved ||
-	       s->space.nspares < kept_back(s, SPACE_GROWTH);
-}
-
-double space_waste(const struct store *s)
-{
-	if (space_is_wanted(s))
-		return WASTE_FULL;
-	return s->space.tight && s->space.free < segments_used_bytes(&s->segs) /
-							 LOW_PART
-		       ? WASTE_LOW
-		       : 0;
-}
-
-/* Nothing larger than what the next compaction could copy again. */
-uint64_t space_for_copy(const struct store *s)
-{
-	uint64_t size = s->options.segment_max;
-	/* The ballast has an inode for the output. */
-	uint64_t free = s->space.lacks_inodes ? ROOM_LOW : s->space.free;
-
-	if (s->space.tight)
-		size = s->space.nspares != 0 ? largest_spare(&s->space)
-					     : store_segment_size(s, 0);
-	if (s->space.tight && fs_is_shared(s->fs))
-		size = MIN(MAX(size, largest_segment(s)),
-			   largest_spare(&s->space) + s->space.reserve_size +
-				   s->space.ballast_left + MIN(free, ROOM_LOW));
-	return size < s->options.segment_max ? size : s->options.segment_max;
-}
-
-void space_lend(struct store *s, uint64_t bytes, struct spare *out)
+void space_note(struct store *s, int r, uint64_t size, const char *why)
 {
 	struct space *sp = &s->space;
-	uint64_t size = largest_spare(sp);
 
-	if (sp->tight && bytes > size && bytes - size > sp->free &&
-	    space_rescue(s, bytes - size - sp->free, BALLAST_COMPACTION))
-		out->size = bytes;
-	for (unsigned i = 0; i < sp->nspares && sp->tight; i++) {
-		if (sp->spares[i].size != size)
-			continue;
-		*out = take(sp, i);
-		assert(!sp->lent);
-		sp->lent = true;
+	/* Memory may be there for the next one, and room for a smaller one. But
+	 * what cannot be taken back has to wait a moment, or it would be tried
+	 * all the time. */
+	if (!s->ident.replicated &&
+	    (r == -ENOMEM || size > store_segment_size(s, 0)))
 		return;
+	sp->full = true;
+	sp->full_ms = store_now(s);
+	sp->tight |= space_is_out(r);
+	(void)snprintf(sp->full_why, sizeof(sp->full_why), "%s", why);
+}
+
+void space_starve(struct store *s, const char *why)
+{
+	struct space *sp = &s->space;
+
+	sp->starved = sp->tight = true;
+	sp->starved_ms = store_now(s);
+	sp->checked_ms = 0;
+	(void)snprintf(sp->full_why, sizeof(sp->full_why), "%s", why);
+}
+
+void space_made(struct space *sp)
+{
+	sp->checked_ms = sp->full_ms = 0;
+}
+
+bool space_is_shut(const struct store *s)
+{
+	return store_now(s) - s->space.full_ms < TRY_MS;
+}
+
+/* ---- the ballast ---- */
+
+bool space_free(struct store *s, uint64_t bytes, enum ballast_priority priority)
+{
+	struct space *sp = &s->space;
+	uint64_t spares = spares_delete(s);
+
+	/* File systems copy more than is written: XFS 128 KiB by default. */
+	bytes += sp->copies_on_write ? s->options.segment_min / 2 : DRAW_SLACK;
+	if (spares < bytes && fs_is_shared(s->fs) &&
+	    ballast_free(s->fs, s->dir, bytes - spares, priority)) {
+		sp->ballast_size = 0;
+		sp->resizes = true;
+	} else if (spares == 0) {
+		return false;
+	}
+	sp->drawn_ms = store_now(s);
+	sp->checked_ms = 0;
+	return true;
+}
+
+bool store_give_room(struct store *s)
+{
+	return space_free(s, 0, BALLAST_STATE);
+}
+
+void space_claim(struct store *s, uint64_t bytes,
+		 enum ballast_priority priority)
+{
+	struct space *sp = &s->space;
+	char why[ERR_TEXT_MAX];
+
+	if (!sp->tight)
+		return;
+	space_look(s);
+	if (sp->free < bytes + FILE_SLACK)
+		(void)space_free(s, bytes - MIN(bytes, sp->free), priority);
+	/* Otherwise new segments take the inodes that compaction gives back,
+	 * until the ballast has none left for it. */
+	if (sp->lacks_inodes && ballast_is_low(s->fs, s->dir)) {
+		(void)snprintf(why, sizeof(why),
+			       "the disk is full: '%s' has no free inodes",
+			       s->dir);
+		space_starve(s, why);
 	}
 }
 
-void space_release(struct space *sp)
+/* Enough to index the segments, and to compact those that are nearly empty. */
+static uint64_t resting_ballast(const struct store *s)
 {
-	shrink_reserve(sp, 0);
-	while (sp->nshed != 0)
-		file_close(sp->shed[--sp->nshed]);
-	for (unsigned i = 0; i < sp->nspares; i++) {
-		file_close(sp->spares[i].file);
-		free(sp->spares[i].path);
-	}
+	uint64_t size = 0;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		size += (seg->durable / BALLAST_PART) +
+			(seg->index != NULL || is_front_complete(seg)
+				 ? 0
+				 : space_index_bytes(seg));
+	return size;
+}
+
+uint64_t space_wants_ballast(const struct store *s, bool is_closing)
+{
+	const struct space *sp = &s->space;
+	bool holds_reserve =
+		(sp->tight || !(s->duties.is_program || is_closing)) &&
+		segments_used_bytes(&s->segs) >= s->options.segment_min / 2;
+	uint64_t least, size;
+
+	/* Most programs that come for one write do not look at it. */
+	if (!fs_is_shared(s->fs) || (s->duties.is_program && !sp->resizes) ||
+	    (!is_closing && (store_now(s) - sp->drawn_ms < TRY_MS ||
+			     (sp->tight && s->work.compaction != NULL))))
+		return 0;
+	least = ballast_min(s) +
+		MIN(holds_reserve ? reserve_of(&sp->sum) : resting_ballast(s),
+		    2 * s->options.segment_max + (2 * sp->sum.least));
+	/* With a margin, so that it is not resized after every write. */
+	size = roundup(
+		least + MIN(least / 8, (uint64_t)MAX(sp->sum.surplus, 0) / 4),
+		FILE_SLACK);
+	if (least > sp->ballast_size)
+		return !is_closing || sp->tight ? size : 0;
+	/* What it has is not given up for others to take. */
+	return size < sp->ballast_size / 2 && sp->free > sp->ballast_size ? size
+									  : 0;
 }

@@ -282,7 +282,7 @@ MUST_CHECK int store_maintain(struct store *s);
 int store_make_room(struct store *s);
 /* What a program does of that work after each write. What fails is tried again
  * later, and the write is safe either way. */
-void store_keep_up(struct store *s, bool has_deleted);
+void store_keep_up(struct store *s);
 
 /* Removes what has expired, at most max keys; returns how many. Call it now
  * and then: a tick of 100 ms is fine. */
@@ -310,14 +310,11 @@ void store_raise_expiry_floor(struct store *s);
 /* 0, or the error that made the store read-only; the text in *why. */
 int store_failed(const struct store *s, const char **why);
 
-/*
- * Whether there is no room for more: the disk is full, or no file can be
- * opened,
- * ... ; the text in *why. What would need a new file is then refused with
- * KV_EFULL, while reads, deletions and compaction go on. It passes by itself:
- * store_task_begin() looks for room about every second.
- */
+/* Whether the store cannot grow by another segment, and why. Reads, deletions
+ * and compaction go on. store_task_begin() looks again about every second. */
 bool store_is_full(const struct store *s, const char **why);
+/* After KV_EFULL: whether compaction may yet make room for that write. */
+bool store_is_sweeping(const struct store *s);
 
 /* Gives back a file that was kept for the store's own use, so that something
  * more important can be written on a full disk. False: there is none. */

@@ -36,6 +36,7 @@
 #include "store/role.h"
 #include "store/segments.h"
 #include "store/space.h"
+#include "store/spares.h"
 
 struct store_stats {
 	uint64_t syncs;
@@ -73,7 +74,7 @@ struct scrub_state {
 
 enum task_kind {
 	TASK_SPARE,
-	TASK_RESERVE,
+	TASK_BALLAST,
 	TASK_SEAL,
 	TASK_RECLAIM,
 	TASK_SECONDARY,
@@ -103,7 +104,6 @@ struct tidy_state {
 
 struct purge_state {
 	unsigned halves_left;
-	bool was_tight; /* the disk, at the last step */
 	uint64_t since_ms;
 };
 
@@ -156,6 +156,7 @@ struct store {
 	struct keydir keys;
 	struct history history;
 	struct space space;
+	struct spares spares;
 	struct health health;
 	struct background work;
 	struct collector collector;
@@ -182,7 +183,8 @@ struct store {
 	struct store_log *log; /* NULL: not replicated */
 	struct snapshots *snapshots;
 	struct demand *demand; /* the index has only what was asked for */
-	bool serves; /* since store_serve(): nothing may sync in place */
+	bool is_surveyed; /* the accounts are complete all the same: survey.c */
+	bool serves;	  /* since store_serve(): nothing may sync in place */
 	struct secondary *secondary;	 /* attached; or NULL */
 	struct secondary_search *search; /* holds the last results; or NULL */
 	struct search_queue *searches;	 /* NULL: searches run in place */

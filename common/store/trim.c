@@ -43,12 +43,12 @@ void trim_before_close(struct store *s)
 {
 	uint64_t ballast;
 
-	if (!s->duties.is_program || s->space.tight)
-		return;
-	for (unsigned i = 0; i < s->space.nspares; i++)
-		if (s->space.spares[i].size > s->options.segment_min)
-			space_shed_spares(s, 0);
-	ballast = space_wants_ballast(s);
-	if (ballast != 0 && ballast < s->space.ballast_size)
+	for (unsigned i = 0; i < s->spares.n && s->duties.is_program; i++)
+		if (s->spares.list[i].size > s->options.segment_min)
+			(void)spares_delete(s);
+	if (s->space.resizes)
+		space_look(s);
+	ballast = space_wants_ballast(s, true);
+	if (ballast != 0)
 		(void)!ballast_fill(s->fs, s->dir, ballast);
 }

@@ -6,7 +6,7 @@
  * not made, or is lost in a crash, only costs space, so failures are ignored.
  *
  * Nothing is trimmed while space is tight: another program would take what is
- * freed, and compaction needs whole files to recycle.
+ * freed.
  */
 #ifndef STORE_TRIM_H
 #define STORE_TRIM_H
@@ -22,8 +22,7 @@ void trim_segment(const struct segment *seg);
 /* The size of the segment's file, less what was trimmed. */
 uint64_t trim_disk_bytes(const struct segment *seg);
 
-/* A program without a server leaves only what a short write needs of its spares
- * and the ballast. */
+/* Leaves only what a short write needs of the spares and the ballast. */
 void trim_before_close(struct store *s);
 
 #endif

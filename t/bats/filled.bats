@@ -61,9 +61,9 @@ overfill() {
 	exhaust "$1"
 }
 
-# has_reserve MIB - the server holds that much in a file without a name.
+# has_reserve MIB
 has_reserve() {
-	[ $(($(used s) / 1024 - $(du -sk s | cut -f 1))) -gt $(($1 * 1024)) ]
+	[ "$(du -k s/kv.ballast.0 | cut -f 1)" -gt $(($1 * 1024)) ]
 }
 
 solo_recovers() {
@@ -151,6 +151,12 @@ cluster_recovers() {
 	[ "$(kv-get --count --prefix kept)" = 400 ]
 }
 
+# has_deleted NODE KEY
+has_deleted() {
+	kv-get -a "127.0.0.1:${ports[$1]}" --stale-ok "$2" >/dev/null
+	[ $? = 1 ]
+}
+
 @test "a small cluster elects one leader after another on full disks" {
 	large_disks n1 n2 n3
 	start_cluster 3
@@ -163,7 +169,7 @@ cluster_recovers() {
 		eventually kv-get "a0:$i"
 		kv-del "a0:$i"
 		start_node "$leader"
-		await_cluster
+		eventually has_deleted "$leader" "a0:$i"
 	done
 }
 
@@ -171,7 +177,7 @@ cluster_recovers() {
 	large_disks s
 	start_server
 	put a 24000
-	eventually has_reserve 32
+	eventually has_reserve 30
 	overfill blocks a0:b
 	kv-del --prefix a0:
 	eventually put c 3000 --chunk 200

@@ -144,7 +144,7 @@ check_values() {
 @test "so does one whose newest segment is an expired import" {
 	small_disk 60m disk
 	for round in 1 2 3; do
-		awk -v r=$round 'BEGIN { for (i = 0; i < 15000; i++) printf "%d:%d\t%02000d\n", r, i, 0 }' |
+		awk -v r=$round 'BEGIN { for (i = 0; i < 13000; i++) printf "%d:%d\t%02000d\n", r, i, 0 }' |
 			kv-set -d disk/s --bulk --ttl 0.001
 	done
 	assert_equal "$(kv-get -d disk/s --count)" 0
@@ -212,8 +212,8 @@ write_after_deletes() {
 	server=$(head -n 1 disk/s/lock)
 	servers+=("$server")
 	kv-get a | cmp - value
-	fill b
-	kv-get "b$set" | cmp - value
+	run -74 kv-set b 1
+	assert_output --regexp 'the disk is full: [0-9.]+[KM] more is needed'
 	kv-del a
 	rm disk/junk
 	until_set c 1
@@ -234,6 +234,8 @@ write_after_deletes() {
 	run -74 kv-set refused 1
 	rm disk/other
 	until_set a 1
+	compresses() { [ "$(server_info compress)" = 1 ]; }
+	eventually compresses
 	stop_server
 	store=disk/s start_server
 	assert_equal "$(kv-stat --json | jq -r '.. | .compress? // empty')" 1
@@ -356,4 +358,67 @@ server_sockets() {
 	fill b
 	exec {records}<&-
 	grep 'a running reader keeps the space' err
+}
+
+@test "kv-stat calls a directory full exactly while it refuses to grow" {
+	small_disk 16m disk
+	export KV_DIR=disk/s
+	head -c 20000 /dev/urandom >value
+	kv-set first 1
+	kv-stat
+	fill a
+	run -1 kv-stat
+	assert_output --regexp 'disk is full: .* more is needed'
+	kv-del --prefix a1
+	kv-stat
+	fill b
+	run -1 kv-stat
+	mount -o remount,size=64m disk
+	kv-stat
+}
+
+@test "a program gives up its search files rather than refuse a write" {
+	small_disk 200m disk
+	export KV_DIR=disk/s
+	seq 100000 | awk '{ print "doc:" $1 "\tw" $1 " x" $1 * 7 " y" $1 * 13 }' |
+		kv-set --bulk --chunk 5000
+	kv-search w17
+	compgen -G 'disk/s/search.0*'
+	head -c 900000 /dev/urandom >value
+	fill a
+	run ! compgen -G 'disk/s/search.0*'
+	kv-del --prefix a
+	assert_equal "$(kv-search w17)" doc:17
+}
+
+# churn - overwrites the same keys, with several times the size of a disk.
+churn() {
+	awk 'BEGIN { srand(1); for (i = 0; i < 60000; i++)
+		printf "k%d\t%01000d\n", rand() * 10000, i }' |
+		kv-set --bulk --chunk 200 --timeout 60 2>&1 | { ! grep -v duplicate; }
+}
+
+@test "a server makes a write wait for compaction instead of refusing it" {
+	small_disk 16m disk
+	store=disk/s start_server
+	churn
+}
+
+@test "so does a cluster" {
+	small_disk 18m n1 n2 n3
+	start_cluster 3
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	churn
+}
+
+@test "a follower with a smaller disk keeps the space to compact" {
+	small_disk 12m n1 n2
+	start_cluster 3
+	export KV_ADDR=127.0.0.1:${ports[n3]}
+	run ! kv-set --bulk --chunk 50 < <(seq -f $'k%g\t'"$(printf %01000d 0)" 99999)
+	kv-get --keys | grep '[1-8]$' >most
+	deletes() { kv-del --chunk 500 --keys-from most || [ $? = 1 ]; }
+	eventually deletes
+	head -c 20000 /dev/urandom >value
+	for i in {1..100}; do until_set "b$i" "$(printf '%020000d' "$i")"; done
 }

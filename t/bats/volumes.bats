@@ -98,9 +98,7 @@ unprivileged() {
 	store=disk/s start_server
 	kv-set a 1
 	set_deadline
-	until [ -n "$(find "/proc/$server/fd" -lname '*/#*(deleted)')" ]; do
-		check_deadline # for the reserve
-	done
+	until [ -e disk/s/kv.ballast.9 ]; do check_deadline; done
 	cp -a --reflink=always disk/s disk/copy || skip "no reflinks"
 	fill_up disk
 	run -74 kv-set b - < <(head -c 900000 /dev/urandom)
@@ -130,13 +128,13 @@ put() {
 	eventually put c 3000
 }
 
-@test "btrfs gets back the blocks that are cut off the ballast or a spare" {
+@test "btrfs gets back the blocks that are cut off the ballast" {
 	volume btrfs
 	store=disk/s start_server
 	put a 3000
-	eventually compgen -G 'disk/s/spare.*[0-9a-f]'
+	eventually test -e disk/s/kv.ballast.9
 	store=disk/s stop_server
-	truncate -s 128K disk/s/spare.* disk/s/kv.ballast.0
+	truncate -s 128K disk/s/kv.ballast.0
 	sync -f disk
 	used=$(btrfs filesystem df -b disk | sed -n 's/^Data.*used=//p')
 	[ $((used / 1024 - $(du -sk disk | cut -f 1))) -lt 256 ]

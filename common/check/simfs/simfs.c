@@ -872,32 +872,10 @@ static uint64_t sim_room(struct fs *fs, const char *path)
 	return simfs_left(sim_of(fs));
 }
 
-static bool sim_needs_reserve(struct fs *fs, const char *dir)
+static bool sim_copies_on_write(struct fs *fs, const char *dir)
 {
 	(void)dir;
 	return sim_of(fs)->cow != SIMFS_IN_PLACE;
-}
-
-static int sim_reserve(struct fs *fs, const char *dir, uint64_t size,
-		       struct file **out)
-{
-	char *zeros = calloc(1, size);
-	int r = zeros != NULL
-			? sim_open(fs, "/reserve", FS_WRITE | FS_CREATE, out)
-			: -ENOMEM;
-
-	(void)dir;
-	if (r == 0) {
-		r = sim_unlink(fs, "/reserve");
-		if (r == 0)
-			r = sim_pwrite(*out, zeros, size, 0);
-		if (r != 0) {
-			sim_close(*out);
-			*out = NULL;
-		}
-	}
-	free(zeros);
-	return r;
 }
 
 static int sim_list(struct fs *fs, const char *name, fs_list_fn *fn, void *arg)
@@ -969,8 +947,7 @@ struct simfs *simfs_new_in(struct simfs_pool *pool)
 		.list = sim_list,
 		.room = sim_room,
 		.identify = sim_identify,
-		.needs_reserve = sim_needs_reserve,
-		.reserve = sim_reserve,
+		.copies_on_write = sim_copies_on_write,
 	};
 	struct simfs *sim = calloc(1, sizeof(*sim));
 

@@ -95,7 +95,7 @@ struct fs *simfs_fs(struct simfs *sim);
  * unlinked takes its room until it is closed and unmapped. */
 void simfs_limit(struct simfs *sim, uint64_t bytes);
 
-/* Makes fs_is_shared() true, so that a store keeps a reserve and a ballast.
+/* Makes fs_is_shared() true, so that a store keeps a ballast.
  * Copies do not inherit it. */
 void simfs_share(struct simfs *sim);
 

@@ -30,7 +30,7 @@ int output_to_file(struct output *o, const struct secondary_home *home,
 	o->home = home;
 	if (!home->writable)
 		return cannot_write(o, -EROFS);
-	if (fs_room(home->fs, home->dir) < size + home->reserve)
+	if (fs_room(home->fs, home->dir) < size + secondary_reserve(home))
 		return cannot_write(o, -ENOSPC);
 	for (int i = 0; i < NAME_TRIES && r == -EEXIST; i++) {
 		o->id = atomic_fetch_add(ids, 1);

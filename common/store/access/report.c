@@ -35,9 +35,8 @@ static void measure(const struct store *s, struct txn_stats *stats)
 		else if (seg->front != NULL)
 			stats->disk_bytes += segment_index_bytes(seg->front);
 	}
-	for (unsigned i = 0; i < s->space.nspares; i++)
-		stats->disk_bytes += s->space.spares[i].size;
-	stats->disk_free_bytes = fs_room(s->fs, s->dir);
+	stats->disk_bytes += spares_bytes(&s->spares);
+	stats->disk_free_bytes = s->space.free;
 }
 
 /* A store that is only read cannot remove its expired keys. */
@@ -81,6 +80,7 @@ void store_report(struct store *s, struct txn_stats *stats)
 {
 	const char *full;
 
+	space_look(s);
 	*stats = (struct txn_stats){
 		.dir = s->dir,
 		.replicated = !commit_is_local(s),
@@ -93,7 +93,7 @@ void store_report(struct store *s, struct txn_stats *stats)
 			       index_memory(s->keys.expiries),
 		.live_bytes = segments_live_bytes(&s->segs),
 		.used_bytes = segments_used_bytes(&s->segs),
-		.spare_segments = s->space.nspares,
+		.spare_segments = s->spares.n,
 		.waiting_bytes = s->commit.waiting,
 		.syncs = s->stats.syncs,
 		.sync_failures = s->stats.sync_failures,
@@ -126,4 +126,8 @@ void store_report(struct store *s, struct txn_stats *stats)
 	measure(s, stats);
 	if (store_is_partial(s) && s->demand->census.is_done)
 		add_census(s, &s->demand->census, stats);
+	if (!s->duties.writes &&
+	    space_would_suffice(s, stats->used_bytes - MIN(stats->used_bytes,
+							   stats->live_bytes)))
+		stats->full_reason = NULL;
 }

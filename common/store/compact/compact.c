@@ -69,7 +69,8 @@ static void compaction_free(struct store *s, struct compaction *c)
 		c->victims[i]->victim = c->victims[i]->revived = false;
 	s->work.compaction = NULL;
 	s->segs.output = NULL;
-	s->space.lent = false;
+	s->space.copy_bytes = 0;
+	s->space.sweep_ms = store_now(s);
 	space_made(&s->space);
 	free(c->others);
 	free(c->fingers);
@@ -77,7 +78,6 @@ static void compaction_free(struct store *s, struct compaction *c)
 	free(c->out_path);
 	for (unsigned i = 0; i < c->nspares; i++)
 		free(c->spares[i].path);
-	space_give_back(s, &c->lent);
 	segment_writer_release(&c->writer);
 	converter_release(&c->converter);
 	buf_release(&c->last_key);
@@ -213,7 +213,13 @@ static bool compaction_start(struct store *s)
 	memcpy(c->victims, victims, n * sizeof(struct segment *));
 	c->nvictims = n;
 	converter_init(&c->converter, s);
-	space_lend(s, compact_output_size(victims, n), &c->lent);
+	c->may_grow = c->converter.may_grow != 0;
+	if (s->space.tight ||
+	    compact_output_size(victims, n) > s->options.segment_max) {
+		c->claimed = MIN(compact_output_size(victims, n),
+				 space_for_output(s));
+		space_claim(s, c->claimed, BALLAST_COMPACTION);
+	}
 	c->others = calloc(s->segs.nslots + 1, sizeof(struct segment *));
 	c->fingers = calloc(s->segs.nslots + 1, sizeof(*c->fingers));
 	if (c->others == NULL || c->fingers == NULL)
@@ -224,6 +230,7 @@ static bool compaction_start(struct store *s)
 	if (plan_output(s, c) != 0)
 		goto none;
 	for (size_t i = 0; i < c->nvictims; i++) {
+		c->out->index_bound += space_index_bytes(victims[i]);
 		c->victims[i]->victim = true;
 		c->victims[i]->revived = false;
 		c->dense[i] = victims[i]->live >= victims[i]->tail / DENSE_PART;
@@ -296,13 +303,12 @@ bool compact_begin(struct store *s)
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (seg->released && !seg->victim)
 			c->leaves_victims = true;
-	c->spares_wanted = space_recycles(s);
+	c->spares_wanted = spares_to_recycle(s);
 	/* A spare would keep the fragments of values in a dictionary. */
 	for (size_t i = 0; i < c->nvictims; i++)
 		if (c->victims[i]->outdated || c->victims[i]->unwanted)
 			c->spares_wanted = 0;
-	c->spare_min = store_segment_size(s, 0);
-	c->spare_max = s->space.tight ? UINT64_MAX : c->spare_min;
+	c->spare_size = store_segment_size(s, 0);
 	return true;
 }
 
@@ -313,8 +319,10 @@ static int seal_output(struct store *s, struct compaction *c)
 	struct segment *out = c->out;
 	int r = segment_writer_flush(&c->writer);
 
-	if (r == 0 && c->lent.size > out->tail)
+	if (r == 0 && c->claimed > out->tail)
 		r = file_truncate(out->file, out->tail);
+	if (c->claimed != 0)
+		s->space.copy_bytes = out->tail;
 	if (r == 0)
 		r = segment_writer_seal(&c->writer, c->manifest, c->sealed_ms);
 	if (r == 0)
@@ -374,10 +382,23 @@ static void switch_accounts(struct compaction *c)
 	}
 }
 
+/* What the proof in space.c rests on. */
+static bool is_within_victims(const struct compaction *c)
+{
+	uint64_t bytes = 0;
+
+	for (size_t i = 0; i < c->nvictims; i++)
+		bytes += c->victims[i]->tail + c->victims[i]->substitute_bytes;
+	return c->out->tail <= compact_copied_size(bytes);
+}
+
 static void finish_end(struct store *s, struct compaction *c)
 {
 	struct segment *out = c->out;
 
+	assert(c->may_grow || is_within_victims(c));
+	if (c->claimed != 0)
+		s->space.copy_bytes += space_index_bytes(out);
 	c->phase = SWITCH;
 	out->state = SEGMENT_SEALED;
 	out->has_copies = true;
@@ -521,8 +542,7 @@ static int recycle(struct store *s, struct compaction *c,
 
 	if (c->nspares >= c->spares_wanted || seg->failed || seg->spoiled ||
 	    seg->cut || seg->damaged || atomic_load(&seg->holds) != 0 ||
-	    seg->mapped < c->spare_min || seg->mapped > c->spare_max ||
-	    trim_disk_bytes(seg) < seg->mapped)
+	    seg->mapped != c->spare_size || trim_disk_bytes(seg) < seg->mapped)
 		return 0;
 	path = segment_path(s->dir, seg->header.number, SEGMENT_LOG);
 	spare_name(name, seg->header.number);
@@ -585,7 +605,7 @@ static void tombstones_recheck(struct store *s, const struct compaction *c)
 static void release_end(struct store *s, struct compaction *c)
 {
 	while (c->nspares != 0)
-		space_give_back(s, &c->spares[--c->nspares]);
+		spares_give_back(s, &c->spares[--c->nspares]);
 	tombstones_recheck(s, c);
 	s->history.compacted_at = retention_base_version(s);
 	for (size_t i = 0; i < c->nvictims; i++) {
@@ -616,16 +636,18 @@ static int discard_if_failed(struct store *s, struct compaction *c, int r)
 	return r;
 }
 
-/* Takes the space that space_lend() has freed, before another program does. */
+/* Takes the space that it has claimed, before a writer does. */
 static int claim_output(struct store *s, struct compaction *c)
 {
 	int r;
 
-	if (c->lent.size == 0 || c->lent.path != NULL || c->out->file != NULL)
+	if (c->claimed == 0 || c->out->file != NULL)
 		return 0;
 	r = fs_open(s->fs, c->out_tmp, FS_WRITE | FS_CREATE, &c->out->file);
 	if (r == 0)
-		r = file_allocate(c->out->file, 0, c->lent.size);
+		r = file_allocate(c->out->file, 0, c->claimed);
+	if (r == 0)
+		s->space.copy_bytes = c->claimed;
 	return r == 0 || r == -EOPNOTSUPP
 		       ? 0
 		       : err_sys(-r, "cannot write '%s'", c->out_tmp);
@@ -649,6 +671,7 @@ int compact_run(struct store *s)
 	case RELEASE:
 		return release_run(s, c);
 	case CLOSE:
+		s->space.copy_bytes = 0;
 		close_victims(c);
 		buf_release(&c->moves);
 		break;
@@ -678,5 +701,6 @@ void compact_end(struct store *s)
 		compaction_free(s, c);
 		return;
 	}
+	s->space.sweep_ms = store_now(s);
 	size_next_step(s, c, changes);
 }

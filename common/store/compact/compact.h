@@ -15,6 +15,9 @@ void compact_end(struct store *s);
 void compact_abandon(struct store *s); /* gives up what is not yet in use */
 /* victims.c: what is worth compacting; how many of at most max. */
 size_t compact_choose(struct store *s, struct segment **victims, size_t max);
+/* The size of a segment that compaction has copied so many bytes to, at most.
+ */
+uint64_t compact_copied_size(uint64_t bytes);
 /* About the most that compacting these segments writes. */
 uint64_t compact_output_size(struct segment *const *victims, size_t n);
 /* Whether there are so many small segments that it would merge some. */

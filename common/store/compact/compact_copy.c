@@ -325,7 +325,7 @@ static void pace(const struct store *s, uint64_t bytes)
 }
 
 /* Writes what is wanted of the last chunk, reads the next. On any thread. */
-static int compact_copy(struct store *s, struct compaction *c)
+int compact_copy_run(struct store *s, struct compaction *c)
 {
 	uint64_t bytes = 0;
 	int r = write_chunk(c, &bytes);
@@ -374,25 +374,4 @@ void compact_copy_end(struct store *s, struct compaction *c)
 	merge_end(&c->merge);
 	c->phase = FINISH;
 	c->after = s->commit.applied;
-}
-
-/* Writes to the spare that it was lent: under a name that recovery removes,
- * before anything is written. */
-static int use_lent(struct store *s, struct compaction *c)
-{
-	int r = fs_rename(s->fs, c->lent.path, c->out_tmp);
-
-	if (r == 0) {
-		c->out->file = c->lent.file;
-		c->lent.file = NULL;
-		r = fs_sync_dir(s->fs, s->dir);
-	}
-	return r == 0 ? 0 : err_sys(-r, "cannot write '%s'", c->out_tmp);
-}
-
-int compact_copy_run(struct store *s, struct compaction *c)
-{
-	int r = c->lent.file != NULL ? use_lent(s, c) : 0;
-
-	return r == 0 ? compact_copy(s, c) : r;
 }

@@ -71,7 +71,8 @@ struct compaction {
 	struct segment *out;
 	struct segment_writer writer;
 	struct converter converter;
-	struct spare lent; /* becomes its file, where there is little room */
+	uint64_t claimed; /* bytes that its file gets at once; or 0 */
+	bool may_grow;	  /* by decompressing values */
 	char *out_tmp, *out_path;
 	char manifest[MANIFEST_SIZE];
 	bool stray;  /* it has its name and could not be removed again */
@@ -87,7 +88,7 @@ struct compaction {
 	uint64_t after;
 	/* RELEASE: newer views and deleted ranges have no item of a victim. */
 	uint64_t read_until;
-	uint64_t spare_min, spare_max; /* sizes that make a victim a spare */
+	uint64_t spare_size; /* that makes a victim a spare */
 	struct spare spares[STORE_SPARES];
 	unsigned nspares, spares_wanted;
 	uint64_t sealed_ms;

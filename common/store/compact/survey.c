@@ -59,7 +59,8 @@ static bool survey_is_due(const struct store *s)
 {
 	uint64_t seed = s->commit.version;
 
-	return s->space.full || keys_have_expired(s) ||
+	return space_is_wanted(s) || s->space.is_short ||
+	       keys_have_expired(s) ||
 	       random_below(&seed, survey_period(s)) < demand_garbage(s);
 }
 
@@ -81,14 +82,15 @@ int survey_begin(struct store *s)
 	}
 	if (r == 0 && exact)
 		remove_due_markers(s);
-	s->demand->compacting = r == 0;
+	s->is_surveyed = r == 0;
+	s->space.checked_ms = 0;
 	return r;
 }
 
 void survey_end(struct store *s)
 {
 	compact_abandon(s);
-	s->demand->compacting = false;
+	s->is_surveyed = false;
 }
 
 /* Rounded up, so that there are few markers. */

@@ -2,7 +2,7 @@
  * task.c - background work: which piece is next.
  *
  *	spare	 a file of zeros, so that the next segment is there when needed
- *	reserve	 space for the time when the disk is full; see space.c
+ *	ballast	 space for the time when the disk is full; see space.c
  *	seal	 a full segment gets its index and its seal
  *	reclaim	 a step for a deleted range; see reclaim.c
  *	secondary  work for an index of the values; see secondary.h
@@ -27,7 +27,6 @@
 #include "store/trim.h"
 #include "store/write/collect.h"
 #include "store/write/front.h"
-#include "store/write/tidy.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -41,8 +40,7 @@
 #define SIZING_MS 10u
 #define SIZING_BYTES (64u << 10)
 
-/* The size of an index is not known beforehand. On a full disk each attempt
- * gets this part of its segment more. */
+/* Each further attempt at an index gets this part of its segment more. */
 #define INDEX_STEP_PART 8
 
 /* Backpressure applies to groups of this part of the largest segment, once
@@ -62,12 +60,12 @@ struct store_task {
 	bool trims;		     /* TASK_SEAL: see trim.h */
 	struct file *copy;	     /* TASK_SEAL: see segment_seal_copy() */
 	bool needs_copy;    /* TASK_SEAL: the next try is to make one */
-	struct spare spare; /* TASK_SPARE; TASK_RESERVE: it has no path */
+	struct spare spare; /* TASK_SPARE; TASK_BALLAST: a size, or a file to
+			       close */
 	bool unwritten;	    /* TASK_SEAL: no space for the seal; try again */
-	void *job;	 /* TASK_SECONDARY (or NULL), TASK_COPY, TASK_TRAIN */
-	int short_of;	 /* TASK_SPARE: -errno of what may pass */
-	bool allocates;	 /* TASK_SPARE: see space_allocates() */
-	bool is_ballast; /* TASK_RESERVE */
+	void *job;	/* TASK_SECONDARY (or NULL), TASK_COPY, TASK_TRAIN */
+	int short_of;	/* TASK_SPARE: -errno of what may pass */
+	bool allocates; /* TASK_SPARE: see space_allocates() */
 	struct front_job front;
 	uint64_t now_ms;
 	int result;
@@ -78,7 +76,7 @@ static bool spare_prepare(struct store *s, struct store_task *task)
 {
 	char name[SEGMENT_NAME_MAX];
 
-	task->spare.size = space_wants_spare(s, task->now_ms);
+	task->spare.size = spares_wanted(s);
 	if (task->spare.size == 0)
 		return false;
 	assert(s->duties.makes_spares);
@@ -99,13 +97,6 @@ static int spare_run(struct store_task *task)
 
 	if (r == 0) {
 		r = fs_open(fs, tmp, FS_WRITE | FS_CREATE, &spare->file);
-		/* Compaction may truncate it, which on btrfs frees blocks only
-		 * if they came from file_allocate(). */
-		if (r == 0 && !task->allocates && fs_is_shared(fs) &&
-		    task->store->space.needs_reserve) {
-			r = file_allocate(spare->file, 0, spare->size);
-			r = r == -EOPNOTSUPP ? 0 : r;
-		}
 		if (r == 0)
 			r = segment_file_prepare(spare->file, 0, spare->size,
 						 task->allocates);
@@ -125,46 +116,39 @@ static int spare_run(struct store_task *task)
 
 static void spare_end(struct store *s, struct store_task *task)
 {
+	s->space.full &= task->result != 0;
 	if (task->result == 0)
 		space_made(&s->space);
+	else if (task->short_of == -ENOSPC && s->space.tight && !s->space.full)
+		s->work.task_failed_ms[TASK_SPARE] =
+			task->now_ms; /* the ballast has it */
 	else if (task->short_of != 0)
 		space_note(s, task->short_of, task->spare.size, task->why);
-	space_give_back(s, &task->spare);
+	spares_give_back(s, &task->spare);
 }
 
-/* A failure is not reported: the store works without a reserve. */
-static void reserve_run(struct store_task *task)
+/* A failure is not reported: the store works without a ballast. */
+static void ballast_run(struct store_task *task)
 {
 	const struct store *s = task->store;
-	int r = 0;
+	int r = task->spare.size != 0
+			? ballast_fill(s->fs, s->dir, task->spare.size)
+			: 0;
 
 	file_close(task->spare.file);
-	task->spare.file = NULL;
-	if (task->is_ballast)
-		r = ballast_fill(s->fs, s->dir, task->spare.size);
-	else if (task->spare.size != 0)
-		r = fs_reserve(s->fs, s->dir, task->spare.size,
-			       &task->spare.file);
 	if (space_is_short(r))
 		task->short_of = r;
 }
 
-static void reserve_end(struct store *s, const struct store_task *task)
+static void ballast_end(struct store *s, const struct store_task *task)
 {
 	struct space *sp = &s->space;
 
 	sp->checked_ms = 0;
-	if (task->short_of != 0) {
-		s->work.task_failed_ms[TASK_RESERVE] = store_now(s);
-	} else if (task->is_ballast) {
-		/* Some may have been freed while the task ran. */
+	if (task->short_of != 0)
+		s->work.task_failed_ms[TASK_BALLAST] = store_now(s);
+	else if (task->spare.size != 0) /* some may have been freed since */
 		sp->ballast_size = sp->drawn_ms == 0 ? task->spare.size : 0;
-	} else if (task->spare.file != NULL) {
-		sp->reserve = task->spare.file;
-		sp->reserve_size = task->spare.size;
-	} else if (task->spare.size != 0) {
-		sp->cannot_reserve = true;
-	}
 }
 
 /* A damaged index is made again, once compaction does not read it. */
@@ -178,7 +162,7 @@ static bool lacks_index(const struct store *s, const struct segment *seg)
 /* Without all keys, only a survey can tell. */
 static bool is_mostly_dead(const struct store *s, const struct segment *seg)
 {
-	return (!store_is_partial(s) || s->demand->compacting) &&
+	return (!store_is_partial(s) || s->is_surveyed) &&
 	       seg->live + seg->tombstones < seg->tail / 2;
 }
 
@@ -322,7 +306,8 @@ static void seal_end(struct store *s, struct store_task *task)
 		if (task->sealed)
 			seg->state = SEGMENT_SEALED;
 		seg->records = task->records;
-		s->space.has_sealed = true;
+		s->space.resizes = true;
+		s->space.checked_ms = 0;
 	} else if (task->result == KV_EDAMAGED) {
 		/* What can be read in it is, until it heals or is replaced. */
 		seg->broken = true;
@@ -421,8 +406,7 @@ static bool compaction_begin(struct store *s, struct store_task *task)
 	s->work.reclaims = 0;
 	task->kind = TASK_COMPACT;
 	return is_due(s, task, TASK_COMPACT) &&
-	       (!store_is_partial(s) || s->demand->compacting) &&
-	       compact_begin(s);
+	       (!store_is_partial(s) || s->is_surveyed) && compact_begin(s);
 }
 
 /* Indexing the active segment takes at most this part of the time. */
@@ -456,14 +440,18 @@ static bool choose(struct store *s, struct store_task *task)
 		task->now_ms - s->space.sized_ms >= SIZING_MS ||
 		s->stats.written_bytes - s->space.sized_bytes >= SIZING_BYTES;
 
-	task->kind = TASK_RESERVE;
-	if (s->space.nshed != 0) {
-		task->spare.file = s->space.shed[--s->space.nshed];
+	space_look_again(s, task->now_ms);
+	task->kind = TASK_BALLAST;
+	if (s->spares.nshed != 0) {
+		task->spare.file = s->spares.shed[--s->spares.nshed];
 		return true;
 	}
-	if (resizes && is_due(s, task, TASK_RESERVE) &&
-	    (task->spare.size = space_wants_ballast(s)) != 0) {
-		task->is_ballast = true;
+	if (resizes) {
+		s->space.sized_ms = task->now_ms;
+		s->space.sized_bytes = s->stats.written_bytes;
+	}
+	if (resizes && is_due(s, task, TASK_BALLAST) &&
+	    (task->spare.size = space_wants_ballast(s, false)) != 0) {
 		s->space.drawn_ms = 0;
 		return true;
 	}
@@ -471,28 +459,23 @@ static bool choose(struct store *s, struct store_task *task)
 		task->kind = TASK_SPARE;
 		return true;
 	}
-	if (resizes) {
-		s->space.sized_ms = task->now_ms;
-		s->space.sized_bytes = s->stats.written_bytes;
-		space_trim_reserve(s);
-	}
-	if (resizes && is_due(s, task, TASK_RESERVE) &&
-	    space_renews_reserve(s, &task->spare))
-		return true;
-	/* An index would take the space that compaction needs to free any. */
+	/* If others have taken part of the reserve, an index could take what
+	 * compaction needs to free any. */
 	if (space_is_wanted(s) && compaction_begin(s, task))
 		return true;
 	/* There may be space for only one index, so it must lead to more. */
 	if (is_due(s, task, TASK_SEAL) && space_is_wanted(s))
 		task->seg = seal_wanted(s, &task->seal, true);
 	if (is_due(s, task, TASK_SEAL) && task->seg == NULL)
-		task->seg =
-			seal_wanted(s, &task->seal,
-				    s->duties.is_program && s->space.starved);
+		task->seg = seal_wanted(s, &task->seal,
+					store_is_partial(s) &&
+						!s->is_surveyed && !s->serves &&
+						space_is_overdrawn(s));
 	if (task->seg != NULL) {
 		task->kind = TASK_SEAL;
 		task->seg->sealing = true;
 		task->trims = !s->space.tight;
+		space_claim(s, space_index_bytes(task->seg), BALLAST_LOG);
 		return true;
 	}
 	if (front_task_begin(s, task))
@@ -532,6 +515,9 @@ struct store_task *store_task_begin(struct store *s)
 	task->store = s;
 	task->now_ms = store_now(s);
 	if (!choose(s, task)) {
+		/* A program's sweep ends in store_make_room(). */
+		if (!store_is_partial(s) && !store_is_sweeping(s))
+			s->space.goal = 0;
 		free(task);
 		return NULL;
 	}
@@ -545,8 +531,8 @@ void store_task_run(struct store_task *task)
 	case TASK_SPARE:
 		task->result = spare_run(task);
 		break;
-	case TASK_RESERVE:
-		reserve_run(task);
+	case TASK_BALLAST:
+		ballast_run(task);
 		break;
 	case TASK_SEAL:
 		task->result = seal_run(task);
@@ -573,22 +559,16 @@ void store_task_run(struct store_task *task)
 		snprintf(task->why, sizeof(task->why), "%s", err_text());
 }
 
-/* Frees space for work that found the disk full, if that work leads to more. */
+/* Frees space for work that found the disk full although it had claimed some,
+ * as under a quota, if that work leads to more. */
 static bool rescue(struct store *s, const struct store_task *task)
 {
+	if (!s->space.tight || !fs_is_shared(s->fs))
+		return false;
 	if (task->kind == TASK_COMPACT)
-		return space_rescue(s, 0, BALLAST_COMPACTION);
-	if (task->kind != TASK_SEAL || s->work.compaction != NULL)
-		return false;
-	if (space_rescue(s, task->seg->tail / INDEX_STEP_PART, BALLAST_LOG))
-		return true;
-	/* With an index the segment can go, and needs no spare for a copy. */
-	if (!s->space.tight || s->space.nspares == 0 || !commit_is_local(s) ||
-	    task->seg->live != 0 || !is_mostly_dead(s, task->seg))
-		return false;
-	space_shed_spares(s, s->space.nspares - 1);
-	s->space.drawn_ms = store_now(s);
-	return true;
+		return space_free(s, 0, BALLAST_COMPACTION);
+	return task->kind == TASK_SEAL && s->work.compaction == NULL &&
+	       space_free(s, task->seg->tail / INDEX_STEP_PART, BALLAST_LOG);
 }
 
 int store_task_end(struct store *s, struct store_task *task)
@@ -601,8 +581,8 @@ int store_task_end(struct store *s, struct store_task *task)
 	case TASK_SPARE:
 		spare_end(s, task);
 		break;
-	case TASK_RESERVE:
-		reserve_end(s, task);
+	case TASK_BALLAST:
+		ballast_end(s, task);
 		break;
 	case TASK_SEAL:
 		seal_end(s, task);
@@ -719,44 +699,6 @@ static int run_tasks(struct store *s)
 	return r != 0 ? r : full;
 }
 
-/* Each round puts to use the space that the one before it has freed. */
-#define MAKE_ROOM_ROUNDS 4u
-
-int store_make_room(struct store *s)
-{
-	bool again = true;
-	int r = 0;
-
-	for (unsigned i = 0; i < MAKE_ROOM_ROUNDS && again; i++) {
-		uint64_t before = fs_room(s->fs, s->dir);
-
-		s->work.survey_ms = 0;
-		memset(s->work.task_failed_ms, 0,
-		       sizeof(s->work.task_failed_ms));
-		r = store_maintain(s);
-		again = space_has_grown(s, before);
-		again = tidy_end_wasted(s) || again;
-	}
-	return r;
-}
-
-/* One task for each write keeps pace with any writer. */
-void store_keep_up(struct store *s, bool has_deleted)
-{
-	struct store_task *task = store_task_begin(s);
-
-	if (task != NULL) {
-		store_task_run(task);
-		(void)!store_task_end(s, task);
-	}
-	/* Tombstones have begun a segment. More of them would use up the space
-	 * that compaction needs. */
-	if (has_deleted && space_is_wanted(s) &&
-	    s->space.free < s->options.segment_max && s->segs.active != NULL &&
-	    s->segs.active->records == 1)
-		(void)store_make_room(s);
-}
-
 int store_maintain(struct store *s)
 {
 	int r = run_tasks(s), begun;
@@ -769,7 +711,7 @@ int store_maintain(struct store *s)
 	if (begun != 0 && begun != KV_EFULL)
 		return begun;
 	begun = survey_begin(s);
-	if (!s->demand->compacting)
+	if (!s->is_surveyed)
 		return begun != 0 ? begun : r;
 	s->work.task_failed_ms[TASK_SEAL] = 0; /* see is_mostly_dead() */
 	r = run_tasks(s);

@@ -11,8 +11,7 @@
  * busy store, the live data in the history allows for garbage elsewhere, and a
  * segment that has just left the history waits for more of its items to die.
  *
- * Where room is wanted (space.c) any segment will do that gives some back, and
- * what is copied has to fit into what there is.
+ * When disk space is low, less garbage will do. A sweep (space.c) takes any.
  *
  * A dead item in a segment that is mostly live keeps every later tombstone of
  * its key. So when tombstones outweigh the live data, such segments go as well.
@@ -34,6 +33,9 @@
 #include <sys/param.h>
 
 #define GARBAGE_PART 0.4
+/* Of a segment's file: when space is low; in a sweep, without a dead item. */
+#define WASTE_LOW 0.25
+#define WASTE_UNUSED 0.0625
 #define NEARLY_FREE 0.9
 #define SMALL_MANY 8
 
@@ -68,10 +70,11 @@ static bool may_go(const struct segment *seg)
 	       (seg->failed || segment_sealed(seg)) && !seg->follows_unsealed;
 }
 
-/* Headers of the new segment and of its records. */
-static uint64_t copied(uint64_t kept)
+/* Any two of its records together exceed FS_SYNC_BYTES. */
+uint64_t compact_copied_size(uint64_t bytes)
 {
-	return SEGMENT_RECORDS_AT + kept + kept / 32;
+	return SEGMENT_RECORDS_AT + bytes +
+	       (((bytes / (FS_SYNC_BYTES / 4)) + 1) * RECORD_HEADER);
 }
 
 uint64_t compact_output_size(struct segment *const *victims, size_t n)
@@ -80,13 +83,14 @@ uint64_t compact_output_size(struct segment *const *victims, size_t n)
 
 	for (size_t i = 0; i < n; i++)
 		bytes += victims[i]->live + victims[i]->tombstones;
-	return copied(bytes);
+	return compact_copied_size(bytes);
 }
 
 /* What would be free of the file, where that is what counts. */
 static void judge_file(struct candidate *c)
 {
-	uint64_t left = copied(c->kept), size = trim_disk_bytes(c->seg);
+	uint64_t left = compact_copied_size(c->kept),
+		 size = trim_disk_bytes(c->seg);
 
 	c->garbage = left < size ? 1.0 - (double)left / (double)size : 0.0;
 }
@@ -136,22 +140,26 @@ static uint64_t memory_for(const struct segment *seg)
 	       MIN(segment_index_count(seg->index), seg->live / ITEM_HEAD);
 }
 
-/* Takes candidates from the front while they qualify and fit in one segment,
- * and in the memory for background work.
- * One alone may be larger if there is much room; or some, and it has to go. */
+/* Takes candidates from the front while they qualify, and fit on the disk and
+ * in the memory for background work. Several must fit in one segment. */
 static size_t take(struct store *s, const struct candidate *list, size_t n,
 		   double garbage, uint64_t used, struct segment **victims,
 		   size_t max)
 {
-	uint64_t room = space_for_copy(s), bytes = 0, memory = 0;
+	uint64_t bytes = 0, indexes = 0, memory = 0;
 	size_t taken = 0;
 
 	for (size_t i = 0; i < n && taken < max; i++) {
+		uint64_t size = compact_copied_size(bytes + list[i].most);
+		uint64_t index = s->space.tight
+					 ? MIN(list[i].most,
+					       space_index_bytes(list[i].seg))
+					 : 0;
+
 		if (list[i].garbage < garbage || list[i].used > used)
 			break;
-		if (copied(bytes + list[i].most) > room &&
-		    (bytes != 0 || (s->space.tight && (!list[i].seg->spoiled ||
-						       space_is_wanted(s)))))
+		if (size > space_for_output(s) ||
+		    (bytes != 0 && size + indexes + index > space_for_merge(s)))
 			continue;
 		if (memory != 0 &&
 		    memory + memory_for(list[i].seg) >
@@ -159,6 +167,7 @@ static size_t take(struct store *s, const struct candidate *list, size_t n,
 			continue;
 		memory += memory_for(list[i].seg);
 		bytes += list[i].most;
+		indexes += index;
 		victims[taken++] = list[i].seg;
 	}
 	/* An empty one by itself would be replaced by another. */
@@ -204,7 +213,7 @@ static bool has_index(const struct store *s, const struct segment *seg)
  * on demand write the shortest segments, however large the store is. */
 static uint64_t small_size(const struct store *s)
 {
-	uint64_t size, most = space_for_copy(s) / 4;
+	uint64_t size, most = space_for_merge(s) / 4;
 
 	if (!store_is_partial(s))
 		return store_segment_size(s, 0) / 4;
@@ -278,7 +287,7 @@ static size_t take_pinning(struct store *s, struct candidate *list, size_t n,
 	for (size_t i = 0; i < n; i++) {
 		struct candidate c = list[i];
 
-		if (c.used <= c.most + c.seg->records * RECORD_HEADER)
+		if (!space_has_dead(c.seg))
 			continue;
 		list[i] = list[pinning];
 		list[pinning++] = c;
@@ -300,6 +309,35 @@ static size_t take_outdated(struct store *s, struct candidate *list, size_t n,
 		list[due++] = c;
 	}
 	return take(s, list, due, 0.0, UINT64_MAX, victims, max);
+}
+
+/* Tombstones come last, when they hide nothing any more. None may have to be
+ * copied, so they are tried even where all would not fit. */
+static size_t take_any(struct store *s, struct candidate *list, size_t n,
+		       struct segment **victims, size_t max)
+{
+	size_t due = 0, taken;
+
+	for (size_t i = 0; i < n; i++) {
+		struct candidate c = list[i];
+
+		c.kept = c.most;
+		judge_file(&c);
+		if (!space_has_dead(c.seg) && c.garbage < WASTE_UNUSED)
+			continue;
+		list[i] = list[due];
+		list[due++] = c;
+	}
+	qsort(list, due, sizeof(*list), emptiest_first);
+	taken = take(s, list, due, 0.0, UINT64_MAX, victims, max);
+	for (size_t i = 0; i < n && taken == 0; i++) {
+		struct candidate c = list[i];
+
+		c.most = c.seg->live;
+		if (c.seg->tombstones != 0 && c.seg->tombstones_due)
+			taken = take(s, &c, 1, 0.0, UINT64_MAX, victims, max);
+	}
+	return taken;
 }
 
 /* How many of the emptiest segments it takes to get below GARBAGE_PART. The
@@ -341,7 +379,7 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 	uint64_t keep_from = retention_keep_from(s);
 	double used = 0, garbage = 0;
 	size_t n = 0, taken = 0;
-	double waste = space_waste(s);
+	double waste = space_is_low(s) ? WASTE_LOW : 0;
 	bool failed = false;
 
 	if (list == NULL)
@@ -360,9 +398,11 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 		failed = failed || seg->failed || seg->spoiled;
 		n++;
 	}
-	if (n != 0 && (failed || waste != 0 ||
-		       (garbage > GARBAGE_PART * used &&
-			garbage >= (double)s->options.segment_min))) {
+	if (n != 0 && !failed && space_is_wanted(s)) {
+		taken = take_any(s, list, n, victims, max);
+	} else if (n != 0 && (failed || waste != 0 ||
+			      (garbage > GARBAGE_PART * used &&
+			       garbage >= (double)s->options.segment_min))) {
 		qsort(list, n, sizeof(*list), emptiest_first);
 		garbage -= garbage_allowed(s, keep_from);
 		taken = take(s, list,

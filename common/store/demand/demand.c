@@ -325,7 +325,7 @@ bool demand_needs_all(const struct store *s)
 	return demand_has_written_much(s) ||
 	       tidy_is_worth(s, demand_garbage(s),
 			     segments_used_bytes(&s->segs)) ||
-	       s->work.survey_ms <= store_now(s) || space_waste(s) != 0 ||
+	       s->work.survey_ms <= store_now(s) || space_is_low(s) ||
 	       s->health.ndamaged != 0 || s->scrub.hurries;
 }
 

@@ -41,8 +41,8 @@ struct demand {
 	 * before that; garbage that was made before the merge began. */
 	uint64_t learned, written, garbage;
 	bool stale;	   /* the next request has to call demand_restart() */
-	bool compacting;   /* the accounts are those of demand_account() */
-	bool has_unlogged; /* it found keys for demand_log_expired() */
+	bool has_unlogged; /* demand_account() found keys for
+			      demand_log_expired() */
 };
 
 /* Loads what the segments' indexes tell of into an empty key directory. */

@@ -279,7 +279,7 @@ void liveness_save(struct store *s)
 	    (liveness_lags(s) || store_know_live(s) != 0 || !take_snapshot(s)))
 		return;
 	if (fs_room(s->fs, s->dir) >=
-	    home.reserve +
+	    secondary_reserve(&home) +
 		    live_bit(FORMAT_VERSION, segments_used_bytes(&s->segs)) / 8)
 		replace_file(s);
 }

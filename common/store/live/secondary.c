@@ -82,6 +82,7 @@ struct secondary_home store_secondary_home(const struct store *s)
 		.dir = s->dir,
 		.store_id = s->ident.id,
 		.reserve = 2 * s->options.segment_max,
+		.need = &s->space.need,
 		.is_snapshot = store_is_snapshot(s),
 		.files = (const void *)s->search_files.data,
 		.nfiles = s->search_files.len / sizeof(struct search_file),

@@ -99,7 +99,7 @@ bool retention_keeps(const struct store *s, const struct segment *seg)
 	    reaches(s, seg, s->history.backed_up))
 		keep = KEEP_DEFAULT;
 	return end < seg->log_at + seg->tail + keep && !seg->failed &&
-	       !seg->spoiled && space_waste(s) == 0;
+	       !seg->spoiled && !space_is_low(s);
 }
 
 bool retention_holds_all(const struct store *s)

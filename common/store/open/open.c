@@ -261,6 +261,11 @@ static int settle_ends(struct store *s, bool *was_closed)
 			return r;
 	}
 	SEGMENTS_FOREACH (seg, &s->segs) {
+		/* A merge counts more exactly. */
+		seg->index_bound =
+			segment_front_bound(seg) + seg->tail -
+			(seg->front != NULL ? segment_index_end(seg->front)
+					    : SEGMENT_RECORDS_AT);
 		if (seg->header.compacted)
 			continue;
 		seg->log_at = s->segs.log_end;
@@ -305,13 +310,13 @@ static int adopt_spares(struct store *s, const struct buf *names)
 			r = file_size(spare.file, &spare.size);
 		if (r == 0)
 			r = learn_number(s, spare.file);
-		if (r == 0 && s->space.nspares < STORE_SPARES &&
-		    spare.size >= s->options.segment_min) {
+		if (r == 0 && s->spares.n < STORE_SPARES &&
+		    spare.size >= MIN(s->options.segment_min, SEGMENT_TINY)) {
 			/* Release 0.6.0 also recycles trimmed segments. If a
 			 * hole stays, a write to it finds the disk full. */
 			if (file_is_sparse(spare.file))
 				(void)!file_allocate(spare.file, 0, spare.size);
-			s->space.spares[s->space.nspares++] = spare;
+			s->spares.list[s->spares.n++] = spare;
 			continue;
 		}
 		if (r == 0)
@@ -562,7 +567,7 @@ static void store_free(struct store *s)
 	snapshots_drop(s);
 	while ((g = TAILQ_FIRST(&s->commit.groups)) != NULL) {
 		TAILQ_REMOVE(&s->commit.groups, g, next);
-		space_give_back(s, &g->spare);
+		spares_give_back(s, &g->spare);
 		group_free(g);
 	}
 	group_free(s->commit.retired);
@@ -575,7 +580,7 @@ static void store_free(struct store *s)
 		segment_free(orphan);
 	for (unsigned i = 0; i < s->segs.nslots; i++)
 		segment_free(s->segs.slots[i]);
-	space_release(&s->space);
+	spares_release(&s->spares);
 	free(s->segs.slots);
 	history_clear(&s->history);
 	keydir_release(&s->keys);
@@ -616,7 +621,7 @@ static struct store *store_new(const char *dir,
 		s->options.step = STORE_STEP;
 	s->ident.format = s->ident.noted_format = FORMAT_DEFAULT;
 	s->segs.next_number = 1;
-	s->space.free = UINT64_MAX;
+	space_init(s);
 	s->dir = strdup(dir);
 	s->commit.agreed = UINT64_MAX;
 	s->keys.next_expiry_ms = s->work.survey_ms = UINT64_MAX;
@@ -669,9 +674,8 @@ static int recover(struct store **s, bool *freed)
 		*s = NULL;
 		return r;
 	}
-	/* A reserve lasts only as long as its process. */
-	(*s)->space.needs_reserve = (*s)->duties.holds_reserve &&
-				    fs_needs_reserve((*s)->fs, (*s)->dir);
+	(*s)->space.copies_on_write =
+		(*s)->duties.writes && fs_copies_on_write((*s)->fs, (*s)->dir);
 	return 0;
 }
 
@@ -745,6 +749,7 @@ int store_serve(struct store *s)
 void store_attach(struct store *s, struct secondary *index)
 {
 	s->secondary = index;
+	space_look(s); /* for secondary_reserve() */
 	index->ops->attach(index, s);
 }
 

@@ -93,7 +93,7 @@ static void drop_group(struct store *s, struct group *g)
 	struct segment *seg = g->seg;
 
 	TAILQ_REMOVE(&s->commit.groups, g, next);
-	space_give_back(s, &g->spare);
+	spares_give_back(s, &g->spare);
 	if (g->opens) {
 		log_chain_pop(s->log);
 		s->segs.active =

@@ -27,9 +27,10 @@ static char *put_items(struct group *g, const struct store_log_entry *entry)
 	return bytes;
 }
 
-/* A follower may get such an entry before it learns that all members are
- * upgraded. */
-static unsigned entry_format(const struct store_log_entry *entry)
+/* Returns the format that it needs. A follower may get such an entry before it
+ * learns that all members are upgraded. */
+static unsigned measure_entry(const struct store_log_entry *entry,
+			      uint64_t *index_bytes, bool *grows)
 {
 	unsigned format = entry->time != 0 ? FORMAT_3 : FORMAT_2;
 	struct slice left = entry->items;
@@ -37,6 +38,9 @@ static unsigned entry_format(const struct store_log_entry *entry)
 
 	while (left.len != 0 && item_decode(left.data, left.len, &item)) {
 		format = MAX(format, item_format(&item));
+		*index_bytes += index_entry_max(&item);
+		*grows |= !(item.flags & (ITEM_TOMBSTONE | ITEM_TYPED)) &&
+			  (!key_is_system(item.key) || key_is_subkey(item.key));
 		left = slice_of(left.data + item.size, left.len - item.size);
 	}
 	return format;
@@ -44,7 +48,7 @@ static unsigned entry_format(const struct store_log_entry *entry)
 
 int store_log_append(struct store *s, const struct store_log_entry *entry)
 {
-	uint64_t size = RECORD_HEADER + entry->items.len, at;
+	uint64_t size = RECORD_HEADER + entry->items.len, index_bytes = 0, at;
 	struct record record = {
 		.length = (uint32_t)entry->items.len,
 		.count = entry->count,
@@ -53,6 +57,7 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 		.time = entry->time,
 	};
 	struct group *g;
+	bool grows = false;
 	char *bytes;
 	int r;
 
@@ -69,9 +74,10 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 			    (unsigned long long)entry->version,
 			    (unsigned long long)record.version);
 	if (r == 0)
-		store_require_format(s, entry_format(entry));
+		store_require_format(
+			s, measure_entry(entry, &index_bytes, &grows));
 	if (r == 0)
-		r = store_group_for(s, size, SPACE_ENTRIES, &g);
+		r = store_group_for(s, size, index_bytes, &g);
 	if (r != 0)
 		return r;
 	bytes = log_reserve(s, g->seg, 0) == 0 ? put_items(g, entry) : NULL;
@@ -79,6 +85,7 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 		store_drop_empty(s, g);
 		return err_set(KV_ENOMEM, "out of memory for a write");
 	}
+	g->grows |= grows;
 	at = g->seg->tail;
 	record_encode(bytes, &record, entry->digest);
 	group_commit(g, size, s->commit.appended + 1);

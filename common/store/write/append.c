@@ -23,8 +23,7 @@
 #define GROUP_FULL (8u << 20)
 
 /* Plans the next segment; its file is made by the flush of its first group. */
-__attribute__((noinline)) static int roll(struct store *s, uint64_t need,
-					  enum space_use use)
+__attribute__((noinline)) static int roll(struct store *s, uint64_t need)
 {
 	struct segment_header header = {
 		.store_id = s->ident.id,
@@ -37,11 +36,16 @@ __attribute__((noinline)) static int roll(struct store *s, uint64_t need,
 		.format = s->segs.format,
 	};
 	struct segment *seg;
-	int r = space_for_segment(s, need + SEGMENT_RECORDS_AT, use,
-				  &header.size);
+	int r;
 
-	if (r != 0)
-		return r;
+	need += SEGMENT_RECORDS_AT;
+	header.size = spares_size_for(s, need);
+	if (header.size == 0)
+		header.size = store_segment_size(s, need);
+	/* A sweep only ends the one before. */
+	if (need == SEGMENT_RECORDS_AT + RECORD_HEADER && space_is_wanted(s))
+		header.size = MIN(header.size, SEGMENT_TINY);
+	s->space.checked_ms = 0;
 	if (s->segs.active != NULL) {
 		header.prev_number = s->segs.active->header.number;
 		header.prev_end = s->segs.active->tail;
@@ -71,7 +75,7 @@ void store_require_format(struct store *s, unsigned format)
 		segment_set_full(s->segs.active);
 }
 
-int store_group_for(struct store *s, uint64_t bytes, enum space_use use,
+int store_group_for(struct store *s, uint64_t bytes, uint64_t index_bytes,
 		    struct group **out)
 {
 	struct group *last = TAILQ_LAST(&s->commit.groups, group_queue);
@@ -79,11 +83,12 @@ int store_group_for(struct store *s, uint64_t bytes, enum space_use use,
 
 	if (s->segs.active == NULL || segment_full(s->segs.active) ||
 	    bytes > s->segs.active->header.size - s->segs.active->tail) {
-		int r = roll(s, bytes, use);
+		int r = roll(s, bytes);
 
 		if (r != 0)
 			return r;
 	}
+	s->segs.active->index_bound += index_bytes;
 	/* A planned segment without any group gets its file from this one. */
 	if (last == NULL || last->seg != s->segs.active) {
 		opens = s->segs.active->file == NULL;
@@ -98,7 +103,7 @@ int store_group_for(struct store *s, uint64_t bytes, enum space_use use,
 	last->last_seq =
 		s->commit.appended; /* should it stay without a record */
 	if (opens)
-		space_take_spare(s, last, s->segs.active->header.size, use);
+		spares_take(s, last, s->segs.active->header.size);
 	TAILQ_INSERT_TAIL(&s->commit.groups, last, next);
 	*out = last;
 	return 0;
@@ -161,25 +166,26 @@ static int refuse_size(void)
 		       RECORD_LENGTH_MAX);
 }
 
-static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
-			unsigned *format)
+static int measure_record(const struct change *changes, struct space_request *w,
+			  unsigned *format)
 {
 	uint64_t total = RECORD_HEADER;
 	struct stored_item item;
 
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < w->n; i++) {
 		size_t one;
 
 		change_item(&changes[i], 0, &item);
 		one = item_size(&item);
 		total += one;
+		w->index += index_entry_max(&item);
 		*format = MAX(*format, item_format(&item));
 		if (one == 0 || item.key.len == 0)
 			return err_set(KV_ETOOBIG, "key or value too large");
 		if (total > RECORD_LENGTH_MAX)
 			return refuse_size();
 	}
-	*size = total;
+	w->size = total;
 	return 0;
 }
 
@@ -417,7 +423,7 @@ __attribute__((noinline)) void store_drop_empty(struct store *s,
 	if (g->records != 0)
 		return;
 	TAILQ_REMOVE(&s->commit.groups, g, next);
-	space_give_back(s, &g->spare);
+	spares_give_back(s, &g->spare);
 	/* Its header names the end of the log, which a truncation may move. */
 	if (g->opens && !commit_is_local(s)) {
 		s->segs.active =
@@ -499,10 +505,10 @@ __attribute__((noinline)) static bool removes_elements(
 	const struct store *s, const struct change *head)
 {
 	struct stored_item item;
-	const char *why;
 	location l;
 
-	if (!store_is_full(s, &why) ||
+	if (!(space_is_wanted(s) || s->space.is_short ||
+	      s->space.refuses[0] != '\0') ||
 	    !index_get(s->keys.index, head->key, &l) || !location_is_typed(l))
 		return false;
 	change_item(head, 0, &item);
@@ -525,36 +531,37 @@ enum space_use store_space_use(const struct store *s,
 			return SPACE_GROWTH;
 		use = SPACE_DELETIONS;
 	}
-	return commit_is_local(s) ? SPACE_DELETIONS : use;
+	return commit_is_local(s) && n != 0 ? SPACE_DELETIONS : use;
 }
 
-int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
+int store_reserve(struct store *s, const struct space_request *w,
 		  unsigned format, struct placed *p)
 {
 	char *record;
-	int r = size > RECORD_LENGTH_MAX ? refuse_size() : store_may_append(s);
+	int r = w->size > RECORD_LENGTH_MAX ? refuse_size()
+					    : store_may_append(s);
 
 	p->group = NULL;
-	p->n = n;
-	p->size = size;
-	if (r == 0 && use == SPACE_GROWTH)
-		r = space_for_growth(s);
+	p->n = w->n;
+	p->size = w->size;
 	/* An older release would take a commit time for part of the term. */
 	if (!commit_is_local(s))
 		format = MAX(format, FORMAT_3);
 	if (r == 0)
 		store_require_format(s, format);
 	if (r == 0)
-		r = store_group_for(s, p->size, use, &p->group);
+		r = space_admit(s, w);
+	if (r == 0)
+		r = store_group_for(s, w->size, w->index, &p->group);
 	if (r != 0)
 		return r;
-	record = commit_reserve(s, p->group, p->size, n, &p->undo);
+	record = commit_reserve(s, p->group, p->size, p->n, &p->undo);
 	if (record == NULL) {
 		store_drop_empty(s, p->group);
 		return err_set(KV_ENOMEM, "out of memory for a write");
 	}
-	p->group->grows |= use == SPACE_GROWTH;
-	p->group->shrinks |= use == SPACE_DELETIONS;
+	p->group->grows |= w->use == SPACE_GROWTH;
+	p->group->shrinks |= w->use == SPACE_DELETIONS;
 	p->at = p->group->seg->tail;
 	p->items = p->end = record + RECORD_HEADER;
 	p->encoded = 0;
@@ -592,13 +599,13 @@ __attribute__((flatten)) int store_append(struct store *s,
 					  size_t n)
 {
 	struct placed p = {0};
-	uint64_t size = 0;
+	struct space_request w = {.n = n,
+				  .use = store_space_use(s, changes, n)};
 	unsigned format = FORMAT_2;
-	int r = record_bytes(changes, n, &size, &format);
+	int r = measure_record(changes, &w, &format);
 
 	if (r == 0)
-		r = store_reserve(s, size, n, store_space_use(s, changes, n),
-				  format, &p);
+		r = store_reserve(s, &w, format, &p);
 	if (r != 0)
 		return r;
 	store_encode_items(s, &p, changes, n);
@@ -617,7 +624,7 @@ static void drop_planned(struct store *s, struct group *g)
 {
 	struct segment *seg = g->seg, *before;
 
-	space_give_back(s, &g->spare);
+	spares_give_back(s, &g->spare);
 	if (s->segs.active == seg) {
 		before = segments_numbered(&s->segs, seg->header.prev_number);
 		if (before != NULL && !segment_sealed(before) &&

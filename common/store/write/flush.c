@@ -44,6 +44,9 @@
 /* Writers wait while a flush fills a file with zeros: about 4 ms per MiB. */
 #define FILLED_MAX (2u << 20)
 
+/* So often a new segment is tried again although the sum says that it fits. */
+#define CLAIMS_MAX 8u
+
 /* A reader looks through this many unindexed items in about 20 ms. */
 #define UNINDEXED_ITEMS 250000u
 
@@ -103,7 +106,11 @@ struct store_flush *store_flush_begin(struct store *s)
 	struct store_flush *job;
 
 	if (s->commit.flush != NULL || g == NULL || s->health.failed != 0 ||
-	    space_is_awaited(s) || steps_are_in(s, g))
+	    steps_are_in(s, g))
+		return NULL;
+	if (g->opens)
+		space_look_again(s, store_now(s));
+	if (space_is_awaited(s))
 		return NULL;
 	job = calloc(1, sizeof(*job));
 	if (job == NULL)
@@ -128,14 +135,14 @@ struct store_flush *store_flush_begin(struct store *s)
 		}
 		/* One may have been made since. */
 		if (g->spare.path == NULL)
-			space_take_spare(s, g, g->seg->tail,
-					 commit_is_local(s) ? SPACE_GROWTH
-							    : SPACE_ENTRIES);
+			spares_take(s, g, g->seg->tail);
 		/* Its size may be that of a spare that an earlier try used up.
 		 */
 		if (g->spare.path == NULL && s->space.starved)
 			g->seg->header.size =
 				store_segment_size(s, g->seg->tail);
+		if (g->spare.path == NULL)
+			space_claim(s, g->seg->header.size, BALLAST_LOG);
 		job->allocates =
 			space_allocates(s) ||
 			(g->seg->header.size > FILLED_MAX && !s->space.tight);
@@ -540,20 +547,26 @@ static bool make_room(struct store *s, const struct store_flush *job)
 	uint64_t bytes = g->bytes.len;
 
 	if (g->opens)
-		bytes += s->options.segment_min;
+		bytes = g->seg->header.size;
 	if (commit_is_local(s) && g->nundo == 0)
 		return false; /* the record of a clean close */
-	if (commit_is_local(s) && g->grows)
-		return (g->landed || g->attempts != 0 || g->shrinks) &&
-		       bytes < s->space.reserve_size / 2 &&
-		       space_draw(s, bytes);
-	return space_draw(s, bytes) || (job->starved && store_give_room(s));
+	if (commit_is_local(s) && g->grows &&
+	    (!(g->landed || g->attempts != 0 || g->shrinks) ||
+	     bytes > s->space.sum.least))
+		return false;
+	return space_free(s, bytes, BALLAST_LOG) ||
+	       (job->starved && store_give_room(s));
 }
 
 /* No file could be made for a new segment, and nothing was written. */
 static int flush_short(struct store *s, struct store_flush *job)
 {
 	discard_file(s, job);
+	/* Background work may have taken what was free. It is claimed again. */
+	space_look(s);
+	if (job->short_of == -ENOSPC && s->space.tight &&
+	    !space_is_overdrawn(s) && job->group->claims++ < CLAIMS_MAX)
+		return flush_again(s, job);
 	if (space_is_out(job->short_of) && make_room(s, job)) {
 		space_starve(s, job->why);
 		return flush_again(s, job);

@@ -103,7 +103,7 @@ static int copy_record(struct store *s, struct relocation *x,
 	uint32_t nundo = commit_is_local(s) ? get_le32(bytes + 36) : 0;
 	struct group *g;
 	char *to;
-	int r = store_group_for(s, size, SPACE_ENTRIES, &g);
+	int r = store_group_for(s, size, size, &g);
 
 	if (r != 0)
 		return r;
@@ -207,7 +207,7 @@ static void free_groups(struct store *s, struct group_queue *queue,
 
 	while ((g = TAILQ_FIRST(queue)) != NULL) {
 		TAILQ_REMOVE(queue, g, next);
-		space_give_back(s, &g->spare);
+		spares_give_back(s, &g->spare);
 		if (g->opens && with_segments)
 			segments_drop(&s->segs, g->seg);
 		group_free(g);

@@ -170,6 +170,7 @@ int steps_plan(const struct store *s, struct stepped_write *w)
 		    (item_size(&item) == 0 || c->key.len == 0))
 			return err_set(KV_ETOOBIG, "key or value too large");
 		w->size += item_size(&item);
+		w->index += index_entry_max(&item);
 		w->format = MAX(w->format, item_format(&item));
 		w->grows = w->grows || store_space_use(s, c, 1) == SPACE_GROWTH;
 		if (w->planned % 8 == 0)
@@ -180,6 +181,9 @@ int steps_plan(const struct store *s, struct stepped_write *w)
 
 int steps_begin(struct store *s, struct stepped_write *w)
 {
+	const struct space_request space = {
+		RECORD_HEADER + w->size, w->index, w->n,
+		w->grows ? SPACE_GROWTH : SPACE_DELETIONS};
 	struct steps *x;
 	struct placed p;
 	int r = 0;
@@ -189,9 +193,7 @@ int steps_begin(struct store *s, struct stepped_write *w)
 	if (w->grows && !w->is_admitted)
 		r = store_admit_record(s, w->size);
 	if (r == 0)
-		r = store_reserve(s, RECORD_HEADER + w->size, w->n,
-				  w->grows ? SPACE_GROWTH : SPACE_DELETIONS,
-				  w->format, &p);
+		r = store_reserve(s, &space, w->format, &p);
 	if (r != 0)
 		return r;
 	x = malloc(sizeof(*x));

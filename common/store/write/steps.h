@@ -29,7 +29,7 @@ struct stepped_write {
 
 	/* Upper bounds for the record of the changes that are planned. */
 	size_t planned;
-	uint64_t size;
+	uint64_t size, index;
 	bool grows;
 	unsigned format;
 

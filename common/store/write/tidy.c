@@ -12,6 +12,7 @@
 #include "store/write/compression.h"
 
 #define HALF_MS 2000u
+#define SWEEP_HALF_MS 150u
 #define HALVES 6u
 
 /* Less is not worth it: so many of the smallest segments, and this part of what
@@ -26,15 +27,6 @@ static bool is_retained(const struct store *s, const struct segment *seg,
 	       (!segment_full(seg) || !retention_may_go(s, seg, keep_from));
 }
 
-static uint64_t spare_bytes(const struct store *s)
-{
-	uint64_t bytes = 0;
-
-	for (unsigned i = 0; i < s->space.nspares; i++)
-		bytes += s->space.spares[i].size;
-	return bytes;
-}
-
 bool tidy_is_worth(const struct store *s, uint64_t gain, uint64_t live)
 {
 	/* A node that is down will need a snapshot. */
@@ -46,7 +38,7 @@ static bool is_worth_it(struct store *s)
 {
 	uint64_t live = segments_live_bytes(&s->segs);
 	uint64_t keep_from = retention_keep_from(s), gain = 0;
-	uint64_t unused = spare_bytes(s), unconverted = 0;
+	uint64_t unused = spares_bytes(&s->spares), unconverted = 0;
 
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		bool converts = segment_needs_converting(s, seg);
@@ -76,7 +68,7 @@ static void begin(struct store *s)
 		if (is_retained(s, seg, keep_from) &&
 		    seg->live < seg->header.size / 4 * 3)
 			seg->outdated = true;
-	space_shed_spares(s, 0);
+	spares_shed(s, 0);
 	s->work.tidy.bytes = 0;
 	s->work.tidy.is_on = true;
 }
@@ -89,26 +81,20 @@ static void take_half(struct store *s, unsigned half)
 		(void)!store_append(s, NULL, 0);
 }
 
-/* Whether a full disk would gain from compacting the segment, if only the log
- * went on in another. */
+/* Whether a sweep would compact the segment, if only the log went on in
+ * another. It does all else first. */
 static bool is_wasted(const struct store *s, const struct segment *seg)
 {
-	uint64_t kept = seg->live + seg->tombstones;
-	const char *why;
-
-	return s->space.tight &&
-	       (store_is_full(s, &why) || s->space.free < seg->header.size) &&
-	       seg->tail >= kept + kept / 2 + s->options.segment_min / 4 &&
+	return space_is_wanted(s) && s->work.compaction == NULL &&
 	       (!segment_sealed(seg) ||
 		(!commit_is_local(s) && retention_needs(s, seg))) &&
-	       kept < space_for_copy(s);
+	       space_gains_by_ending(s, seg);
 }
 
 bool tidy_end_wasted(struct store *s)
 {
 	if (s->segs.active == NULL || !is_wasted(s, s->segs.active))
 		return false;
-	s->segs.active->unwanted = true;
 	take_half(s, 0);
 	take_half(s, 1);
 	return true;
@@ -120,24 +106,20 @@ static void purge_step(struct store *s, uint64_t now)
 	bool decompresses = !s->compression.setting.on &&
 			    s->compression.setting.version != 0;
 
-	/* With space again, subscribers and backups keep their history. */
-	if (p->was_tight && !s->space.tight)
-		SEGMENTS_FOREACH (seg, &s->segs)
-			seg->unwanted = false;
-	p->was_tight = s->space.tight;
-	if ((!decompresses && !s->space.tight && p->halves_left == 0) ||
-	    now - p->since_ms < HALF_MS || s->segs.active == NULL ||
-	    !s->duties.writes || store_is_in_steps(s))
+	if ((!decompresses && !space_is_wanted(s) && p->halves_left == 0) ||
+	    now - p->since_ms <
+		    (space_is_wanted(s) ? SWEEP_HALF_MS : HALF_MS) ||
+	    s->segs.active == NULL || !s->duties.writes || store_is_in_steps(s))
 		return;
 	p->since_ms = now;
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		if (seg->header.compacted)
 			continue;
-		if (!is_wasted(s, seg) &&
-		    (!decompresses || seg->unwanted ||
-		     !(seg->outdated || segment_needs_converting(s, seg))))
+		if (decompresses && !seg->unwanted &&
+		    (seg->outdated || segment_needs_converting(s, seg)))
+			seg->unwanted = true;
+		else if (!is_wasted(s, seg))
 			continue;
-		seg->unwanted = true;
 		if (p->halves_left == 0)
 			p->halves_left = commit_is_local(s) ? 2 : HALVES;
 	}
@@ -158,7 +140,7 @@ void tidy_step(struct store *s)
 	if (now - t->since_ms >= HALF_MS)
 		t->is_busy = false;
 	if (!t->is_busy && !s->space.tight && s->duties.writes)
-		space_shed_spares(s, 1);
+		spares_shed(s, 1);
 	if (t->halves == HALVES || now - t->since_ms < HALF_MS ||
 	    s->segs.active == NULL || s->history.has_readers ||
 	    s->history.backed_up != 0 || s->space.tight || !s->duties.writes ||

@@ -10,8 +10,7 @@
  *
  * When compression has been turned off, the segments with compressed values and
  * dictionaries go in any case, since those may hold fragments of secrets. So
- * does, on a full disk, a segment at the end of the log that is largely
- * garbage.
+ * does, on a full disk, a segment at the end of the log that has garbage.
  */
 #ifndef STORE_TIDY_H
 #define STORE_TIDY_H

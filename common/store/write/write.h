@@ -82,11 +82,9 @@ struct placed {
 	char *end;
 	uint64_t digest;
 };
-/* Reserves it for at most n items in `size` bytes, the header included.
- * `format`: the highest item_format() of them. */
-MUST_CHECK int store_reserve(struct store *s, uint64_t size, size_t n,
-			     enum space_use use, unsigned format,
-			     struct placed *p);
+/* Reserves it, by upper bounds. `format`: the highest item_format() in it. */
+MUST_CHECK int store_reserve(struct store *s, const struct space_request *w,
+			     unsigned format, struct placed *p);
 /* Encodes the next `n` changes. */
 void store_encode_items(struct store *s, struct placed *p,
 			const struct change *changes, size_t n);
@@ -174,7 +172,7 @@ void store_require_format(struct store *s, unsigned format);
 /* The group that a record of that many bytes belongs into; starts a group or
  * a segment if need be. KV_EFULL: there is no room for one. */
 MUST_CHECK int store_group_for(struct store *s, uint64_t bytes,
-			       enum space_use use, struct group **out);
+			       uint64_t index_bytes, struct group **out);
 /* A record did not come to be. A group that was begun for it goes as well:
  * there is nothing to flush. */
 void store_drop_empty(struct store *s, struct group *g);

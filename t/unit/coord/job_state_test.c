@@ -299,7 +299,9 @@ static void fill_the_disk(void)
 	struct reply reply = {0};
 
 	simfs_limit(sim, (uint64_t)16 << 20);
-	for (int i = 0; reply.code == 0; i++) {
+	for (int i = 0; reply.code == 0 || change.value.len != 0; i++) {
+		if (reply.code != 0)
+			change.value.len /= 2;
 		snprintf(key, sizeof(key), "fill%d", i);
 		change.key = slice_str(key);
 		store_execute(store, &req, &reply);

@@ -30,20 +30,19 @@ static int write_at(unsigned node, unsigned number)
 
 static void a_full_leader_refuses_nothing_that_others_have_room_for(void)
 {
-	/* A store keeps spare files back only once space is low. */
 	const uint64_t low = 512u << 20;
 	unsigned lead;
 
-	begin(3);
+	begin_with((struct sim_options){.members = 3, .ballast = true});
 	for (unsigned node = 1; node <= 3; node++)
 		fill(node, low);
 	set_many("before", 2000); /* something is kept back by then */
 	sim_run_ms(net, 1000);
-	for (unsigned round = 0; round < 20; round++) {
+	for (unsigned round = 0; round < 10; round++) {
 		lead = leader();
-		fill(lead, round * 4000);
-		for (unsigned i = 0; i < 40; i++)
-			CHECK_INT(write_at(lead, round * 40 + i), 0);
+		fill(lead, round * 8000);
+		for (unsigned i = 0; i < 100; i++)
+			CHECK_INT(write_at(lead, round * 100 + i), 0);
 		CHECK(other_leader(lead) != lead);
 		fill(lead, low);
 		sim_run_ms(net, 2000); /* it looks once a second */
@@ -57,7 +56,7 @@ static void without_room_on_a_majority_it_is_refused_at_once(void)
 	unsigned i = 0, lead;
 	int r = 0;
 
-	begin(3);
+	begin_with((struct sim_options){.members = 3, .ballast = true});
 	set_many("before", 2000);
 	sim_run_ms(net, 1000);
 	lead = leader();
@@ -75,7 +74,7 @@ static void a_leader_that_cannot_write_its_promises_leads_no_more(void)
 {
 	unsigned lead, other;
 
-	begin(3);
+	begin_with((struct sim_options){.members = 3, .ballast = true});
 	set(leader(), "a", "1");
 	lead = leader();
 	fill(lead, 0);
@@ -97,7 +96,7 @@ static void a_leader_that_cannot_write_its_promises_leads_no_more(void)
 /* Entries that were written in part wait, or give way to the next leader's. */
 static void copy_on_write_fails_no_node(enum simfs_cow mode)
 {
-	begin(3);
+	begin_with((struct sim_options){.members = 3, .ballast = true});
 	set_many("before", 2000);
 	sim_run_ms(net, 1000);
 	for (unsigned round = 0; round < 12; round++) {
@@ -136,7 +135,7 @@ static void a_full_leader_hands_over_while_an_addition_waits(void)
 	struct sim_op *adding;
 	unsigned lead;
 
-	begin(3);
+	begin_with((struct sim_options){.members = 3, .ballast = true});
 	lead = leader();
 	fill(lead, 512u << 20);
 	set_many("before", 2000);
@@ -144,7 +143,7 @@ static void a_full_leader_hands_over_while_an_addition_waits(void)
 	sim_run_ms(net, 1000);
 	CHECK(!adding->done);
 	fill(lead, 0);
-	for (unsigned i = 0; i < 40; i++)
+	for (unsigned i = 0; i < 100; i++)
 		CHECK_INT(write_at(lead, i), 0);
 	CHECK(leader() != lead);
 	CHECK_INT(outcome(adding), KV_EUNKNOWN);

@@ -219,7 +219,7 @@ static void no_write_waits_for_the_zeros_of_a_large_segment(void)
 	end();
 }
 
-static void an_old_reserve_is_freed_by_the_task(void)
+static void the_ballast_is_resized_by_the_task(void)
 {
 	unsigned renewals = 0;
 
@@ -233,7 +233,7 @@ static void an_old_reserve_is_freed_by_the_task(void)
 		  0);
 	for (unsigned i = 0; i < 100; i++) {
 		struct store_task *task;
-		uint64_t room, reserve = s->space.reserve_size;
+		uint64_t room, ballast = s->space.ballast_size;
 
 		set_numbered('a', i, 20000);
 		room = fs_room(s->fs, s->dir);
@@ -243,7 +243,7 @@ static void an_old_reserve_is_freed_by_the_task(void)
 			continue;
 		store_task_run(task);
 		CHECK_INT(store_task_end(s, task), 0);
-		renewals += reserve != 0 && s->space.reserve_size > reserve;
+		renewals += ballast != 0 && s->space.ballast_size > ballast;
 	}
 	CHECK(renewals != 0);
 	end();
@@ -324,8 +324,7 @@ static void large_groups_wait_while_compaction_is_behind(void)
 
 TEST_MAIN(T(a_seal_is_on_disk_before_the_next_segment_goes),
 	  T(a_spare_is_on_disk_when_it_is_taken),
-	  T(compaction_syncs_as_it_goes),
-	  T(an_old_reserve_is_freed_by_the_task),
+	  T(compaction_syncs_as_it_goes), T(the_ballast_is_resized_by_the_task),
 	  T(no_write_waits_for_the_zeros_of_a_large_segment),
 	  T(compaction_keeps_up_with_large_iterations),
 	  T(large_groups_wait_while_compaction_is_behind),

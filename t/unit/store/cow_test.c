@@ -94,6 +94,8 @@ static void begin(enum simfs_cow mode)
 	sim = simfs_new(0);
 	CHECK(sim != NULL);
 	simfs_copy_on_write(sim, mode);
+	if (!on_demand)
+		simfs_share(sim);
 	leave_free(1000 * (uint64_t)SEGMENT);
 	open_store(sim);
 	for (unsigned key = 0; key < KEYS; key++) {
@@ -184,7 +186,7 @@ static void a_file_whose_sync_found_no_space_is_left_alone(void)
 	begin(SIMFS_COW_AT_SYNC);
 	leave_free(0);
 	simfs_watch(sim, watch_failed_file, &armed);
-	CHECK_INT(put(0, 1), 0); /* in a new segment, on the reserve */
+	CHECK_INT(put(0, 1), 0); /* in a new segment, on the ballast */
 	CHECK(!armed);
 	CHECK(is_full());
 	CHECK_INT(del(name_of(1)), 1);
@@ -195,7 +197,7 @@ static void a_file_whose_sync_found_no_space_is_left_alone(void)
 	end();
 }
 
-static void without_a_reserve_a_spare_makes_space_for_deletions(void)
+static void without_a_ballast_a_spare_makes_space_for_deletions(void)
 {
 	on_demand = true;
 	begin(SIMFS_COW_AT_WRITE);
@@ -337,6 +339,6 @@ static void a_segment_whose_name_cannot_be_synced_does_not_fail_the_store(void)
 TEST_MAIN(T(a_failed_overwrite_is_a_full_disk),
 	  T(a_deletion_is_not_refused_for_a_set_in_its_group),
 	  T(a_file_whose_sync_found_no_space_is_left_alone),
-	  T(without_a_reserve_a_spare_makes_space_for_deletions),
+	  T(without_a_ballast_a_spare_makes_space_for_deletions),
 	  T(refused_writes_never_return_and_others_stay),
 	  T(a_segment_whose_name_cannot_be_synced_does_not_fail_the_store))

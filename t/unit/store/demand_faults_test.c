@@ -315,7 +315,7 @@ static void let_keys_expire(void)
 static void run_out_of_space(void)
 {
 	s->space.tight = true;
-	s->space.free = 0;
+	s->space.sum.surplus = 0;
 }
 
 static void read_a_damaged_value(void)

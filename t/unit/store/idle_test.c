@@ -117,8 +117,8 @@ static uint64_t disk_bytes(void)
 
 	SEGMENTS_FOREACH (seg, &s->segs)
 		bytes += seg->mapped;
-	for (unsigned i = 0; i < s->space.nspares; i++)
-		bytes += s->space.spares[i].size;
+	for (unsigned i = 0; i < s->spares.n; i++)
+		bytes += s->spares.list[i].size;
 	return bytes;
 }
 
@@ -463,8 +463,11 @@ static void the_history_stays_if_a_full_disk_recovers_in_time(void)
 	idle(5);
 	number = s->segs.active->header.number;
 	simfs_limit(sim, 1);
-	idle(10);
-	CHECK(segments_numbered(&s->segs, number)->unwanted);
+	for (unsigned i = 0; i < 10; i++, now += 1000) {
+		(void)store_expire_step(s, 1000);
+		(void)!store_maintain(s);
+	}
+	CHECK(space_is_wanted(s));
 	simfs_limit(sim, 0);
 	idle(5);
 	for (unsigned i = 0; i < KEYS / 2; i++)
@@ -544,7 +547,7 @@ static void a_busy_store_copies_less_and_shrinks_when_idle(void)
 	lazy = churn(10 * KEYS, 200);
 	CHECK(lazy < eager / 2);
 	idle(5);
-	CHECK(s->space.nspares <= 1);
+	CHECK(s->spares.n <= 1);
 	CHECK(segments_used_bytes(&s->segs) <=
 	      s->options.log_keep + 2 * s->options.segment_max);
 	end();

@@ -247,26 +247,24 @@ static void write_unindexed(enum store_role role)
 	open_as(role, 4 << 20);
 	for (unsigned i = 0; i < 10; i++)
 		set_sized(i, VALUE_MAX);
-	s->space.has_sealed = true;
+	s->space.resizes = true;
 }
 
 static void a_front_index_saves_ballast_until_the_next_write(void)
 {
-	for (unsigned is_program = 0; is_program < 2; is_program++) {
-		struct front_job job;
-		uint64_t unindexed;
+	struct front_job job;
+	uint64_t unindexed;
 
-		write_unindexed(is_program ? STORE_WRITER : STORE_SERVER);
-		unindexed = space_wants_ballast(s);
-		CHECK(front_begin(s, &job, s->segs.active,
-				  s->segs.active->durable));
-		front_run(s, &job);
-		front_end(s, &job);
-		CHECK_INT(space_wants_ballast(s) < unindexed / 2, is_program);
-		set_sized(0, 1);
-		CHECK(space_wants_ballast(s) >= unindexed);
-		(void)leave();
-	}
+	write_unindexed(STORE_WRITER);
+	s->segs.active->index_bound = 3 << 20; /* as with long keys */
+	unindexed = space_wants_ballast(s, false);
+	CHECK(front_begin(s, &job, s->segs.active, s->segs.active->durable));
+	front_run(s, &job);
+	front_end(s, &job);
+	CHECK(space_wants_ballast(s, false) < unindexed / 2);
+	set_sized(0, 1);
+	CHECK(space_wants_ballast(s, false) >= unindexed);
+	(void)leave();
 }
 
 static void closing_does_not_enlarge_the_ballast(void)
@@ -274,10 +272,9 @@ static void closing_does_not_enlarge_the_ballast(void)
 	uint64_t before;
 
 	write_unindexed(STORE_WRITER);
-	before = ballast_available(simfs_fs(sim), "db", BALLAST_COMPACTION);
+	before = ballast_size(simfs_fs(sim), "db");
 	CHECK_INT(store_close(s), 0);
-	CHECK_INT(ballast_available(simfs_fs(sim), "db", BALLAST_COMPACTION),
-		  before);
+	CHECK_INT(ballast_size(simfs_fs(sim), "db"), before);
 }
 
 static void closing_keeps_a_ballast_of_the_right_size(void)
@@ -286,9 +283,9 @@ static void closing_keeps_a_ballast_of_the_right_size(void)
 	simfs_share(sim);
 	open_as(STORE_WRITER, 0);
 	set_sized(0, 1);
-	s->space.has_sealed = true;
+	s->space.resizes = true;
 	(void)leave();
-	CHECK(ballast_available(simfs_fs(sim), "db", BALLAST_COMPACTION) > 0);
+	CHECK(ballast_size(simfs_fs(sim), "db") > 0);
 }
 
 TEST_MAIN(T(deleting_a_fifth_takes_one_pass_and_loads_few_others),

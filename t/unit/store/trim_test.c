@@ -59,8 +59,8 @@ static void a_trimmed_segment_does_not_become_a_spare(void)
 		segment_set_full(s->segs.active);
 	}
 	/* Some file systems make holes of all zeros. */
-	for (unsigned i = 0; i < s->space.nspares; i++)
-		CHECK(!file_is_sparse(s->space.spares[i].file) ||
+	for (unsigned i = 0; i < s->spares.n; i++)
+		CHECK(!file_is_sparse(s->spares.list[i].file) ||
 		      file_is_sparse(s->segs.active->file));
 	CHECK_INT(store_close(s), 0);
 	CHECK_INT(nftw(dir, remove_one, 4, FTW_DEPTH | FTW_PHYS), 0);
