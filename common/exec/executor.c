@@ -331,7 +331,7 @@ static bool awaits_sweep(struct executor *e, const struct store *s,
 	struct pending *w = pending_of_call(fn, arg);
 	uint64_t now = clock_monotonic_ms();
 
-	if (!store_is_sweeping(s) || !request_may_rerun(req) ||
+	if (!store_awaits_room(s) || !request_may_rerun(req) ||
 	    (w != NULL && w->sweep_ms != 0 &&
 	     now - w->sweep_ms >= SWEEP_WAIT_MS))
 		return false;

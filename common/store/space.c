@@ -354,11 +354,25 @@ void space_look_again(struct store *s, uint64_t now_ms)
 	}
 }
 
-bool store_is_sweeping(const struct store *s)
+bool space_is_sweeping(const struct store *s)
 {
 	if (s->duties.is_program)
 		return !s->space.is_swept;
 	return has_work(s) && store_now(s) - s->space.sweep_ms < SWEEP_MS;
+}
+
+bool store_awaits_room(const struct store *s)
+{
+	return space_is_sweeping(s) ||
+	       (s->space.refuses[0] != '\0' &&
+		store_now(s) - s->space.refuses_ms < SWEEP_MS);
+}
+
+bool store_is_short(const struct store *s)
+{
+	const char *why;
+
+	return s->space.is_short || store_is_full(s, &why);
 }
 
 bool store_is_full(const struct store *s, const char **why)
@@ -367,7 +381,7 @@ bool store_is_full(const struct store *s, const char **why)
 	const struct group *g = TAILQ_FIRST(&s->commit.groups);
 	bool full = sp->full || sp->starved || (g != NULL && g->refused) ||
 		    (sp->is_short &&
-		     (s->duties.is_program || !store_is_sweeping(s)));
+		     (s->duties.is_program || !space_is_sweeping(s)));
 
 	*why = full ? sp->full_why : "";
 	return full;
@@ -480,7 +494,7 @@ static int admit_exactly(struct store *s, const struct space_request *w)
 	/* Others have taken part of the reserve. Only deletions can help. */
 	if (w->use == SPACE_DELETIONS && file <= sp->sum.available &&
 	    (is_overdrawn(&sp->sum) ||
-	     (!store_is_sweeping(s) && w->size <= smallest_segment(s))))
+	     (!space_is_sweeping(s) && w->size <= smallest_segment(s))))
 		return 0;
 	sp->credit = sp->sum.surplus;
 	return refuse(s, w, (uint64_t)goal);
@@ -506,8 +520,8 @@ int space_admit(struct store *s, const struct space_request *w)
 	return r;
 }
 
-/* A node leaves entries unacknowledged rather than use C, unless others have.
- * Those that add no data wait only for a compaction: the next may need them. */
+/* A node leaves entries unacknowledged while a sweep needs its C. After that,
+ * refusing them would only keep out the deletions that follow. */
 static bool would_use_compaction_space(const struct store *s,
 				       const struct group *g)
 {
@@ -515,7 +529,7 @@ static bool would_use_compaction_space(const struct store *s,
 	struct space_sum with, without;
 
 	if (!s->ident.replicated || !is_overdrawn(&s->space.sum) ||
-	    !(g->grows || s->work.compaction != NULL))
+	    !space_is_sweeping(s))
 		return false;
 	with = add_up(s, number);
 	without = add_up(s, number - 1);

@@ -63,6 +63,7 @@ struct space {
 	char full_why[ERR_TEXT_MAX]; /* also for `is_short` */
 	/* Why growth is refused although there is space; or "". */
 	char refuses[ERR_TEXT_MAX];
+	uint64_t refuses_ms; /* since when */
 
 	uint64_t ballast_size; /* as last filled; 0: it may be incomplete */
 	uint64_t drawn_ms;     /* when any was last freed */
@@ -94,6 +95,8 @@ bool space_allocates(const struct store *s);
 
 /* Whether all garbage is to go, and the history with it. */
 bool space_is_wanted(const struct store *s);
+/* Whether that is under way, and may yet succeed. */
+bool space_is_sweeping(const struct store *s);
 /* Whether so little is left that compaction should run earlier than usual. */
 bool space_is_low(const struct store *s);
 /* Whether others have taken part of C. */

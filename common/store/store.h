@@ -313,8 +313,11 @@ int store_failed(const struct store *s, const char **why);
 /* Whether the store cannot grow by another segment, and why. Reads, deletions
  * and compaction go on. store_task_begin() looks again about every second. */
 bool store_is_full(const struct store *s, const char **why);
-/* After KV_EFULL: whether compaction may yet make room for that write. */
-bool store_is_sweeping(const struct store *s);
+/* The same, but also while compaction may yet make room. */
+bool store_is_short(const struct store *s);
+/* After KV_EFULL: whether compaction, here or on other nodes, may yet make room
+ * for that write. */
+bool store_awaits_room(const struct store *s);
 
 /* Gives back a file that was kept for the store's own use, so that something
  * more important can be written on a full disk. False: there is none. */

@@ -743,6 +743,7 @@ static void turn(struct coord *c)
 	struct primary *p = (struct primary *)c;
 
 	primary_steps_turn(p);
+	primary_share_room(p);
 	primary_send_more(p);
 	primary_settle(p);
 	primary_swap(p);

@@ -187,6 +187,9 @@ static inline bool primary_passes(int r)
 /* Tries again what could not be done, tells the others whether there is room,
  * and looks for a leader who has some. */
 void primary_mind_room(struct primary *p);
+/* The second of these. It is for every iteration: later writes would use up the
+ * reserve of the followers. */
+void primary_share_room(struct primary *p);
 /* The reply says that the disk is full, and a node with room may lead soon. */
 bool primary_seeks_room(struct primary *p, const struct reply *reply);
 

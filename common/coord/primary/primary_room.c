@@ -94,16 +94,15 @@ static bool is_short(struct primary *p, const struct rooms *rooms)
 bool primary_seeks_room(struct primary *p, const struct reply *reply)
 {
 	struct rooms rooms;
-	const char *why;
 
 	if (reply->code != KV_EFULL || !p->core.leads ||
-	    !store_is_full(p->store, &why))
+	    !store_is_short(p->store))
 		return false;
 	count_rooms(p, &rooms);
 	return !is_short(p, &rooms);
 }
 
-static void lead_with_room(struct primary *p, bool full)
+static void refuse_if_short(struct primary *p)
 {
 	struct rooms rooms;
 	char why[ERR_TEXT_MAX];
@@ -119,17 +118,23 @@ static void lead_with_room(struct primary *p, bool full)
 			 strchr(rooms.without, ',') != NULL ? "have" : "has");
 		store_log_refuse(p->store, why);
 	}
-	if (!full || p->now < p->room.yield_ms ||
-	    !is_majority(&rooms, rooms.with_room))
+}
+
+void primary_share_room(struct primary *p)
+{
+	if (!primary_takes_part(p) || p->store_failed)
 		return;
-	p->room.yield_ms = p->now + YIELD_MS;
-	primary_yield(p, "full");
+	raft_set_full(p->core.raft, store_is_short(p->store));
+	if (p->core.leads)
+		refuse_if_short(p);
+	else
+		p->room.short_ms = 0;
 }
 
 void primary_mind_room(struct primary *p)
 {
+	struct rooms rooms;
 	const char *why;
-	bool full;
 
 	if (p->phase == PRIMARY_SILENT && p->save_ms <= p->now)
 		save_again(p);
@@ -139,10 +144,13 @@ void primary_mind_room(struct primary *p)
 	if (p->core.held)
 		primary_resume(p);
 	p->room.look_ms = p->now + PRIMARY_RETRY_MS;
-	full = store_is_full(p->store, &why);
-	raft_set_full(p->core.raft, full);
-	if (p->core.leads)
-		lead_with_room(p, full);
-	else
-		p->room.short_ms = 0;
+	primary_share_room(p);
+	if (!p->core.leads || !store_is_full(p->store, &why) ||
+	    p->now < p->room.yield_ms)
+		return;
+	count_rooms(p, &rooms);
+	if (!is_majority(&rooms, rooms.with_room))
+		return;
+	p->room.yield_ms = p->now + YIELD_MS;
+	primary_yield(p, "full");
 }

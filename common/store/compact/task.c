@@ -516,7 +516,7 @@ struct store_task *store_task_begin(struct store *s)
 	task->now_ms = store_now(s);
 	if (!choose(s, task)) {
 		/* A program's sweep ends in store_make_room(). */
-		if (!store_is_partial(s) && !store_is_sweeping(s))
+		if (!store_is_partial(s) && !space_is_sweeping(s))
 			s->space.goal = 0;
 		free(task);
 		return NULL;

@@ -30,7 +30,7 @@ static char *put_items(struct group *g, const struct store_log_entry *entry)
 /* Returns the format that it needs. A follower may get such an entry before it
  * learns that all members are upgraded. */
 static unsigned measure_entry(const struct store_log_entry *entry,
-			      uint64_t *index_bytes, bool *grows)
+			      uint64_t *index_bytes)
 {
 	unsigned format = entry->time != 0 ? FORMAT_3 : FORMAT_2;
 	struct slice left = entry->items;
@@ -39,8 +39,6 @@ static unsigned measure_entry(const struct store_log_entry *entry,
 	while (left.len != 0 && item_decode(left.data, left.len, &item)) {
 		format = MAX(format, item_format(&item));
 		*index_bytes += index_entry_max(&item);
-		*grows |= !(item.flags & (ITEM_TOMBSTONE | ITEM_TYPED)) &&
-			  (!key_is_system(item.key) || key_is_subkey(item.key));
 		left = slice_of(left.data + item.size, left.len - item.size);
 	}
 	return format;
@@ -57,7 +55,6 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 		.time = entry->time,
 	};
 	struct group *g;
-	bool grows = false;
 	char *bytes;
 	int r;
 
@@ -74,8 +71,7 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 			    (unsigned long long)entry->version,
 			    (unsigned long long)record.version);
 	if (r == 0)
-		store_require_format(
-			s, measure_entry(entry, &index_bytes, &grows));
+		store_require_format(s, measure_entry(entry, &index_bytes));
 	if (r == 0)
 		r = store_group_for(s, size, index_bytes, &g);
 	if (r != 0)
@@ -85,7 +81,6 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 		store_drop_empty(s, g);
 		return err_set(KV_ENOMEM, "out of memory for a write");
 	}
-	g->grows |= grows;
 	at = g->seg->tail;
 	record_encode(bytes, &record, entry->digest);
 	group_commit(g, size, s->commit.appended + 1);
@@ -99,6 +94,8 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 
 void store_log_refuse(struct store *s, const char *why)
 {
+	if (why != NULL && s->space.refuses[0] == '\0')
+		s->space.refuses_ms = store_now(s);
 	snprintf(s->space.refuses, sizeof(s->space.refuses), "%s",
 		 why != NULL ? why : "");
 }

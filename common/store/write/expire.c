@@ -257,5 +257,5 @@ bool store_may_rest(const struct store *s, unsigned ms)
 {
 	return s->keys.next_expiry_ms > store_expiry_clock(s) + ms &&
 	       s->options.scrub_rate == 0 && !s->scrub.hurries &&
-	       !store_is_sweeping(s);
+	       !space_is_sweeping(s);
 }

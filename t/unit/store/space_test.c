@@ -100,7 +100,7 @@ static int write_changes(const struct request *req)
 		store_keep_up(s);
 		return r;
 	}
-	for (unsigned i = 0; r == KV_EFULL && store_is_sweeping(s); i++) {
+	for (unsigned i = 0; r == KV_EFULL && store_awaits_room(s); i++) {
 		CHECK(i < 1000);
 		serve();
 		r = try_write(req);
