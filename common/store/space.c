@@ -6,26 +6,26 @@
  * segment, D at least that of a smallest one, and U a bound on the indexes that
  * are not written yet.
  *
- *	Admission	A write is taken only if C + 2D + U remain available.
- *			Deletions may use one D, and a sweep the other.
- *	Sweep		Before a write is refused, the history is given up, the
- *			active segment ends, and each segment with a dead item
- *is rewritten; then each with a tombstone. It stops early only because the
- *write fits, or never could.
+ * Admission: a write is taken only if C + 2D + U remain available. Deletions
+ * may use one D, and a sweep the other.
+ *
+ * Sweep: before a write is refused, the history is given up, the active segment
+ * ends, and each segment with a dead item is rewritten; then each with a
+ * tombstone. It stops early only because the write fits, or never could.
  *
  * An output is a subset of its victims, and several are merged only up to C. So
  * it fits in C, and removing the victims restores C. When no dead value is
- *left, no tombstone hides anything, and all are dropped. Then only live items
- *and an empty segment remain: the next deletion fits, and a write fails only if
- *it, the live data and the reserve exceed the disk.
+ * left, no tombstone hides anything, and all are dropped. Then only live items
+ * and an empty segment remain: the next deletion fits, and a write fails only
+ * if it, the live data and the reserve exceed the disk.
  *
  * Other programs take what is merely free, so the ballast (fs/ballast.h) holds
  * the reserve. Where they have taken part of it anyway, deletions and
- *compaction use what is left, and a refusal says how much is missing.
+ * compaction use what is left, and a refusal says how much is missing.
  *
  * A quota, a lack of descriptors, or a file system that copies on write can
- *fail a write that was admitted. That is no failure of the store: it refuses to
- *grow for a moment, and then tries again.
+ * fail a write that was admitted. That is no failure of the store: it refuses
+ * to grow for a moment, and then tries again.
  */
 #include "store/store_internal.h"
 
