@@ -143,6 +143,8 @@ static void add_problem(struct digest *d, const struct node_digest *nd,
 	char text[LINE_MAX_BYTES];
 
 	copy_text(text, sizeof(text), detail);
+	if (slice_has_prefix(detail, slice_str(what)))
+		what = ""; /* it would be said twice */
 	buf_printf(&d->problems, "%s: %s%s%s\n", nd->name, what,
 		   what[0] != '\0' && text[0] != '\0' ? ": " : "", text);
 }

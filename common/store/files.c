@@ -272,23 +272,44 @@ static int refuse_mixture(const struct store *s)
  * ways, neither of which a crash can cause:
  *
  *  - The log goes on, but no segment names this one's end. Compaction removes a
- *    segment only after its predecessor is sealed.
+ *    segment only after its predecessor is sealed. An empty one may never
+ *    have got its file.
  *  - The log ends here, before a change that was durable when a compaction left
  *    out what that change had overwritten.
  */
 int store_check_end(const struct store *s, const struct segment *seg,
 		    uint64_t version)
 {
+	const struct segment *next = segments_next_in_log(&s->segs, seg);
+
 	if (s->ident.replicated || codec_is_old(seg->format) || seg->bad_seal)
 		return 0;
+	if (next != NULL)
+		return next->header.prev_end == SEGMENT_RECORDS_AT
+			       ? 0
+			       : refuse_mixture(s);
 	version = MAX(version, seg->header.base_version);
 	SEGMENTS_FOREACH (other, &s->segs)
-		if (other->header.compacted
-			    ? other->header.committed > version
-			    : other->header.size != 0 &&
-				      other->header.number > seg->header.number)
+		if (other->header.compacted &&
+		    other->header.committed > version)
 			return refuse_mixture(s);
 	return 0;
+}
+
+struct segment *segments_next_in_log(const struct segment_table *t,
+				     const struct segment *seg)
+{
+	struct segment *next = NULL;
+
+	SEGMENTS_FOREACH (other, t) {
+		const struct segment_header *h = &other->header;
+
+		if (!h->compacted && h->size != 0 &&
+		    h->number > seg->header.number &&
+		    (next == NULL || h->number < next->header.number))
+			next = other;
+	}
+	return next;
 }
 
 int store_check_ends(struct store *s)

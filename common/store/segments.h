@@ -114,6 +114,9 @@ MUST_CHECK int segments_make_manifest(struct segment_table *t,
  * detects a copy by itself. KV_EFORMAT: some may have data that is nowhere
  * else, and all stay. */
 MUST_CHECK int store_drop_obsolete(struct store *s, struct buf *dropped);
+/* The first later segment of the log; or NULL. */
+struct segment *segments_next_in_log(const struct segment_table *t,
+				     const struct segment *seg);
 /* For a segment whose end had to be searched, and whose last change has that
  * version. KV_EFORMAT: it is from an older copy than other files. */
 MUST_CHECK int store_check_end(const struct store *s, const struct segment *seg,

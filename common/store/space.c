@@ -263,15 +263,17 @@ static void describe(const struct store *s, uint64_t goal, const char *advice,
 		     char why[ERR_TEXT_MAX])
 {
 	const struct space *sp = &s->space;
+	uint64_t missing = (uint64_t)((int64_t)goal - sp->sum.surplus);
 	char sizes[3][8];
 
+	/* D grows with the disk, and the text is rounded. */
+	missing += (missing / 8) + (2 * smallest_segment(s));
 	(void)snprintf(why, ERR_TEXT_MAX,
 		       "the disk is full: %s more is needed in '%s', which has "
 		       "%s free%s "
 		       "and keeps %s for compaction; %s%s",
-		       size_text(sizes[0],
-				 (uint64_t)((int64_t)goal - sp->sum.surplus)),
-		       s->dir, size_text(sizes[1], sp->sum.available),
+		       size_text(sizes[0], missing), s->dir,
+		       size_text(sizes[1], sp->sum.available),
 		       sp->free == 0 ? " (see 'df' and 'df -i')" : "",
 		       size_text(sizes[2], reserve_of(&sp->sum)), advice,
 		       fs_has_readers(s->fs)
@@ -469,6 +471,21 @@ static int refuse(const struct store *s, const struct space_request *w,
 	return err_set(KV_EFULL, "%s", why);
 }
 
+/* A masterless node can neither split a deletion that others have stored, nor
+ * refuse it for ever. So it may use C, if it frees more than it costs. */
+static bool pays_for_itself(const struct store *s,
+			    const struct space_request *w, uint64_t cost)
+{
+	uint64_t freed = 0;
+	location l;
+
+	for (size_t i = 0; s->ident.registers && i < w->n && freed <= cost; i++)
+		if (keydir_get(&s->keys, w->changes[i].key, &l) &&
+		    !location_is_deleted(l))
+			freed += location_size(l);
+	return freed > cost;
+}
+
 static int admit_exactly(struct store *s, const struct space_request *w)
 {
 	struct space *sp = &s->space;
@@ -491,9 +508,9 @@ static int admit_exactly(struct store *s, const struct space_request *w)
 	if (!is_hopeless(s, (uint64_t)goal))
 		sp->goal = MAX(sp->goal,
 			       MAX((uint64_t)MAX(goal, 0), least_goal(s)));
-	/* Others have taken part of the reserve. Only deletions can help. */
+	/* If others have taken part of the reserve, only deletions can help. */
 	if (w->use == SPACE_DELETIONS && file <= sp->sum.available &&
-	    (is_overdrawn(&sp->sum) ||
+	    (is_overdrawn(&sp->sum) || pays_for_itself(s, w, cost) ||
 	     (!space_is_sweeping(s) && w->size <= smallest_segment(s))))
 		return 0;
 	sp->credit = sp->sum.surplus;

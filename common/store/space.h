@@ -14,6 +14,7 @@
 /* On a small or full disk, segments shrink to this. */
 #define SEGMENT_TINY ((uint64_t)32 << 10)
 
+struct change;
 struct store;
 
 /* What a record is for. Each may use one D more than the one before it. */
@@ -29,6 +30,7 @@ struct space_request {
 	uint64_t index; /* the sum of index_entry_max() */
 	size_t n;	/* items */
 	enum space_use use;
+	const struct change *changes; /* n of them */
 };
 
 struct space_sum {

@@ -148,3 +148,12 @@ is_current() {
 	assert_output ''
 	assert_equal "$(kv-backup --log price disk/archive | cut -f 4 | xargs)" '1 monday tuesday'
 }
+
+@test "each backup that succeeds advances the store's mark" {
+	kv-set -d s price 1
+	kv-backup -d s archive
+	first=$(echo s/backup.*)
+	kv-set -d s price 2
+	kv-backup -d s archive
+	[[ $(echo s/backup.*) > $first ]]
+}

@@ -141,3 +141,57 @@ count_expiries() { grep '^expire' | sort -u | wc -l; }
 	kv-serve --stop
 	assert_equal "$(later_poll 7200)" $'expire\tban:late\nat'
 }
+
+# bats test_tags=full
+@test "a poll resets if its keys were freed without any write" {
+	need_faketime
+	seq -f "ban:%0500g	spam" 20000 | kv-set --bulk --chunk 2000 --ttl 1h
+	kv-set ban:always x
+	poll >/dev/null
+	run -1 at 7200 kv-del nothing
+	assert_equal "$(later_poll 7201)" $'reset\nset\tban:always'
+}
+
+# bats test_tags=full
+@test "a poll from a plain number resets once when keys were freed" {
+	need_faketime
+	seq -f "ban:%0500g	spam" 20000 | kv-set --bulk --chunk 2000 --ttl 1h
+	kv-set ban:always x
+	kv-backup archive # its marker keeps the log
+	after=$(kv-watch ban: --once | tail -n 1 | cut -f 1)
+	at 7200 kv-set order:1 2
+	run -0 at 7201 kv-watch ban: --once --after "$after"
+	assert_line --index 0 --regexp 'reset$'
+	run -0 at 7202 kv-watch ban: --once --after "${lines[-1]%%$'\t'*}"
+	refute_output --partial reset
+}
+
+# bats test_tags=full
+@test "a server that has not loaded a key keeps its time in the cursor" {
+	need_faketime
+	kv-set --ttl 1h ban:1 x
+	poll
+	kv-set --ttl 5h ban:2 x
+	kv-watch ban: --state seen -n 1
+	kv-serve --stop || [ $? = 1 ]
+	assert_equal "$(later_poll 7200)" $'expire\tban:1\nat'
+}
+
+# bats test_tags=full
+@test "a server's compaction resets no subscriber after a restart" {
+	kv-serve -b --port none --history 4M 3>&-
+	servers+=("$(owner)")
+	seq -f "old:%0500g	x" 20000 | kv-set --bulk --chunk 1000
+	for _ in {1..8}; do head -c 900000 /dev/urandom | kv-set report -; done
+	kv-set --ttl 1h ban:1 x
+	poll
+	kv-set --touch --ttl 0.1 ban:1
+	poll
+	has_expired() { ! kv-get ban:1; }
+	eventually has_expired
+	kv-del --prefix old:
+	eventually compgen -G 's/compacted.*'
+	kv-serve --stop
+	run -0 poll
+	refute_line reset
+}

@@ -404,7 +404,19 @@ churn() {
 	churn
 }
 
-@test "so does a cluster" {
+@test "the only client of a full server gets an answer to each write" {
+	small_disk 32m disk
+	store=disk/s start_server
+	run -74 kv-set --bulk --chunk 2000 < <(seq -f $'o:%08g\t'"$(printf %060d 0)" 600000)
+	for i in {1..5}; do
+		kv-del "o:0000000$i"
+		printf '{"op":"set","key":"big","value":"%0200000d"}\n' 0 >request
+		run -0 timeout 20 "$tests/socket" talk "$KV_ADDR" <request
+		assert_output --regexp '"ok":true|"FULL"'
+	done
+}
+
+@test "a cluster makes a write wait for compaction too" {
 	small_disk 18m n1 n2 n3
 	start_cluster 3
 	export KV_ADDR=127.0.0.1:${ports[n1]}
@@ -421,4 +433,35 @@ churn() {
 	eventually deletes
 	head -c 20000 /dev/urandom >value
 	for i in {1..100}; do until_set "b$i" "$(printf '%020000d' "$i")"; done
+}
+
+@test "a masterless cluster says what a write lacks, and frees its full disks" {
+	small_disk 32m n1 n2 n3
+	start_cluster 3 --mode masterless
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	seq -f $'k%g\t'"$(printf %01000d 0)" 40000 >rows
+	run -74 kv-set --bulk < <(head -n 18000 rows)
+	assert_output --regexp 'more is needed.*--chunk'
+	run ! kv-set --bulk --chunk 500 <rows
+	kv-del --prefix k
+	for i in {1..100}; do until_set "b$i" "$(printf '%020000d' "$i")"; done
+}
+
+@test "a masterless node with a smaller disk takes a large deletion" {
+	small_disk 24m n1
+	start_cluster 3 --mode masterless
+	export KV_ADDR=127.0.0.1:${ports[n2]}
+	seq -f $'k%g\t'"$(printf %01000d 0)" 35000 | kv-set --bulk --chunk 500
+	kv-del --prefix k
+	await_info n1 keys 1
+	await_info n1 state ok
+}
+
+@test "adding the space that a refusal names is enough" {
+	small_disk 64m disk
+	seq -f $'k%g\t'"$(printf %01000d 0)" 35000 >rows
+	run -74 kv-set -d disk/s --bulk <rows
+	[[ $output =~ ([0-9]+)M\ more\ is\ needed ]]
+	mount -o "remount,size=$((64 + BASH_REMATCH[1]))m" disk
+	kv-set -d disk/s --bulk <rows
 }

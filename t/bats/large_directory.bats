@@ -80,10 +80,10 @@ info() {
 
 @test "the server frees the space of a large deletion while it runs" {
 	head -c 20000000 /dev/zero | kv-set large -
-	before=$(du -sm s | cut -f 1)
+	before=$(du -sm --exclude 'kv.ballast.*' s | cut -f 1)
 	hold true
 	kv-del large
-	has_shrunk() { [ "$(du -sm s | cut -f 1)" -lt $((before - 10)) ]; }
+	has_shrunk() { [ "$(du -sm --exclude 'kv.ballast.*' s | cut -f 1)" -lt $((before - 10)) ]; }
 	eventually has_shrunk
 	release
 }

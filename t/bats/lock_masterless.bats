@@ -175,7 +175,7 @@ rises() {
 
 # is_compacted NODE
 is_compacted() {
-	[ "$(du -sb "$1/members" | cut -f 1)" -lt 1500000 ]
+	[ "$(du -sb --exclude 'kv.ballast.*' "$1/members" | cut -f 1)" -lt 1500000 ]
 }
 
 @test "the log is compacted, and a node that was away gets a snapshot" {

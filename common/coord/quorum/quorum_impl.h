@@ -169,6 +169,8 @@ struct quorum_op {
 	uint64_t own_seq; /* it is on this disk when this is durable; 0: not */
 	unsigned stored, refused; /* members */
 	unsigned refusal;
+	bool found_full; /* this node's store did not admit it */
+	bool is_resent;	 /* a member that has refused may have stored it too */
 };
 TAILQ_HEAD(op_list, quorum_op);
 
@@ -327,10 +329,12 @@ struct stored_writes {
 
 /* Condition of the local store. */
 struct quorum_health {
-	bool failed;	   /* the store is read-only */
-	uint64_t whole_ms; /* start of the timer of mind_damage() */
-	uint64_t heal_ms;  /* when damaged keys are asked for again */
-	size_t heal_at;	   /* the next of them */
+	bool failed;		     /* the store is read-only */
+	bool has_found_full;	     /* the last quorum_take() did */
+	char full_why[ERR_TEXT_MAX]; /* of the last one that did */
+	uint64_t whole_ms;	     /* start of the timer of mind_damage() */
+	uint64_t heal_ms;	     /* when damaged keys are asked for again */
+	size_t heal_at;		     /* the next of them */
 	/* No item that was known to be damaged at this store_damage_found() has
 	 * a higher tag. */
 	uint64_t damaged_max, damage_found;

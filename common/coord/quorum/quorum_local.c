@@ -20,6 +20,7 @@
 #include "txn/key_map.h"
 
 #include <assert.h>
+#include <bsd/string.h>
 #include <endian.h>
 #include <stdlib.h>
 
@@ -633,8 +634,11 @@ int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 		q->disk.written_seq = *seq;
 		q->sweep.brought += (flags & QUORUM_BY_SWEEP) != 0;
 	}
-	if (r == KV_EFULL)
+	q->health.has_found_full = r == KV_EFULL;
+	if (r == KV_EFULL) {
+		strlcpy(q->health.full_why, err_text(), ERR_TEXT_MAX);
 		quorum_note_refused(q);
+	}
 	free(t.list);
 	hash_index_release(&t.map);
 	return r == 0 || r == QUORUM_IS_CLOSED || r == KV_EDATA

@@ -132,6 +132,26 @@ static const char *why_refused(const struct quorum_op *op)
 			 "applied: try again";
 }
 
+/* Whether the write is known to have had no effect, once all have answered. */
+static bool may_be_nowhere(const struct quorum *q, const struct quorum_op *op)
+{
+	return op->found_full && !op->is_resent && op->stored == 0 &&
+	       (quorum_everyone(&q->group) & ~op->refused &
+		~quorum_who_is_up(q)) == 0;
+}
+
+/* Clients repeat a deletion while compaction or purging may make room for it.
+ */
+static void fail_full(struct quorum *q, struct quorum_op *op)
+{
+	bool may_fit = op->reply.op == OP_DELETE &&
+		       (store_awaits_room(q->store) ||
+			store_register_deleted(q->store) != 0);
+
+	quorum_fail(q, op, may_fit ? KV_EUNAVAILABLE : KV_EFULL, "%s",
+		    q->health.full_why);
+}
+
 static void check_end(struct quorum *q, struct quorum_op *op)
 {
 	unsigned rest = q->group.voters & ~op->refused;
@@ -141,10 +161,12 @@ static void check_end(struct quorum *q, struct quorum_op *op)
 		finish(q, op);
 	else if (quorum_count(rest) >= quorum_majority(&q->group))
 		return;
-	else if (op->flags & QUORUM_FIRST_HAND)
-		quorum_fail(q, op, KV_EUNKNOWN, "%s", why_refused(op));
-	else
+	else if (!(op->flags & QUORUM_FIRST_HAND))
 		quorum_move(q, op, OP_IS_NEW); /* it reads again */
+	else if (!may_be_nowhere(q, op))
+		quorum_fail(q, op, KV_EUNKNOWN, "%s", why_refused(op));
+	else if (op->refused == quorum_everyone(&q->group))
+		fail_full(q, op);
 }
 
 static struct slice pack_to_store(const struct quorum_op *op)
@@ -184,6 +206,7 @@ static int take_own(struct quorum *q, void *arg)
 	struct quorum_op *op = arg;
 	int r = quorum_take(q, pack_to_store(op), op->flags, &op->own_seq);
 
+	op->found_full = q->health.has_found_full;
 	if (r == 0 && op->flags & QUORUM_FIRST_HAND)
 		quorum_note_stored(q, pack_to_store(op), op->previous,
 				   op->own_seq);
@@ -478,18 +501,33 @@ void quorum_restart_stores(struct quorum *q)
 	while ((op = TAILQ_FIRST(&old)) != NULL) {
 		TAILQ_REMOVE(&old, op, next);
 		op->state = OP_STATES;
+		op->is_resent = true;
 		quorum_begin_store(op, q);
 	}
 }
 
+static void resend(struct quorum *q, struct quorum_op *op, unsigned members)
+{
+	op->is_resent = true;
+	if (op->store_len > LARGE_PACK) {
+		send_apart(q, op, members);
+		return;
+	}
+	for (unsigned i = 0; i < q->group.members.n; i++)
+		if (members >> i & 1 && i != q->group.self)
+			put_store(op, quorum_to(q, i, 0));
+}
+
 void quorum_tick_stores(struct quorum *q)
 {
-	struct quorum_op *op;
+	struct quorum_op *op, *after;
 
 	tick_tails(q);
-	TAILQ_FOREACH (op, &q->requests.ops[OP_STORES], next) {
+	for (op = TAILQ_FIRST(&q->requests.ops[OP_STORES]); op != NULL;
+	     op = after) {
 		unsigned rest = q->group.voters & ~op->stored & ~op->refused;
 
+		after = TAILQ_NEXT(op, next);
 		/* A large range delete may outlast its client's timeout. */
 		if (op->listed != 0)
 			task_progress(&op->task, op->listed, q->now);
@@ -497,12 +535,7 @@ void quorum_tick_stores(struct quorum *q)
 				       QUORUM_STORE_MS +
 					       quorum_takes_ms(op->store_len)))
 			continue;
-		if (op->store_len > LARGE_PACK) {
-			send_apart(q, op, rest);
-			continue;
-		}
-		for (unsigned i = 0; i < q->group.members.n; i++)
-			if (rest >> i & 1 && i != q->group.self)
-				put_store(op, quorum_to(q, i, 0));
+		resend(q, op, rest);
+		check_end(q, op); /* it may have waited for a last refusal */
 	}
 }

@@ -578,6 +578,8 @@ static void on_tick(uv_timer_t *timer)
 	if (!c->winding_down && c->home->coord != NULL) {
 		coord_tick(c->home->coord, clock_monotonic_ms());
 		more = more || c->home->coord->backlog;
+		if (c->home->coord->exec.due)
+			uv_async_send(&c->home->mailbox.wake);
 	}
 	start_task(c);
 	if (c->searcher != NULL)

@@ -152,9 +152,6 @@ static int plan_output(struct store *s, struct compaction *c)
 	c->out->state = SEGMENT_FORMING;
 	s->segs.output = c->out;
 	s->segs.next_number++;
-	if (store_is_partial(s))
-		history_note_freed(&s->history, s->work.drops_until_ms,
-				   header.base_version);
 	segment_writer_init(&c->writer, s->fs, c->out_tmp, c->out);
 	return 0;
 }
@@ -256,7 +253,7 @@ static bool may_finish(struct store *s, struct compaction *c)
 	c->out->header.committed =
 		retention_replays(s) ? c->after : s->commit.last_change;
 	/* Opening takes history.freed_ms from it. */
-	c->sealed_ms = MAX(store_now(s), s->history.freed_ms);
+	c->sealed_ms = s->history.freed_ms;
 	return !pipeline_is_naming(&s->commit) &&
 	       retention_is_settled(s, c->after) &&
 	       segments_make_manifest(&s->segs, c->out, c->manifest,

@@ -87,7 +87,7 @@ static void load_victim(struct compaction *c)
 }
 
 /* All of a chunk is of one victim. */
-static int read_chunk(const struct store *s, struct compaction *c)
+static int read_chunk(struct store *s, struct compaction *c)
 {
 	const struct segment *seg = c->victims[c->victim];
 	uint64_t bytes = 0;

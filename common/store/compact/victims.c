@@ -55,11 +55,17 @@ static void note_unsealed_predecessors(struct store *s)
 	SEGMENTS_FOREACH (seg, &s->segs)
 		seg->follows_unsealed = false;
 	SEGMENTS_FOREACH (before, &s->segs) {
-		if (segment_sealed(before)) /* all but a few */
+		struct segment *next;
+
+		/* All but a few. */
+		if (segment_sealed(before) || before->header.compacted)
 			continue;
-		SEGMENTS_FOREACH (seg, &s->segs)
-			if (seg->header.prev_number == before->header.number)
-				seg->follows_unsealed = true;
+		next = before;
+		do { /* one that never got its file names nothing */
+			next = segments_next_in_log(&s->segs, next);
+			if (next != NULL)
+				next->follows_unsealed = true;
+		} while (next != NULL && next->file == NULL);
 	}
 }
 

@@ -210,7 +210,7 @@ int demand_restart(struct store *s)
 	return r == 0 ? begin_merge(s) : r;
 }
 
-void demand_expire_entry(const struct store *s, struct index_entry *e)
+void demand_expire_entry(struct store *s, struct index_entry *e)
 {
 	struct stored_item tombstone = {.key = e->key,
 					.flags = ITEM_TOMBSTONE | ITEM_EXPIRED};
@@ -218,6 +218,7 @@ void demand_expire_entry(const struct store *s, struct index_entry *e)
 	if (!demand_has_expired(s, e) || (e->flags & ITEM_TYPED) ||
 	    e->expires_ms > s->work.drops_until_ms)
 		return;
+	history_note_freed(&s->history, e->expires_ms, s->commit.version);
 	e->flags = tombstone.flags;
 	e->size = (uint32_t)item_size(&tombstone);
 	e->expires_ms = 0;

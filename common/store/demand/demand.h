@@ -153,7 +153,7 @@ static inline bool demand_must_log(const struct store *s,
 
 /* Turns the entry of any other expired key into a tombstone of the same
  * version. Compaction then frees the item without a write to the log. */
-void demand_expire_entry(const struct store *s, struct index_entry *e);
+void demand_expire_entry(struct store *s, struct index_entry *e);
 
 /* About how many bytes this process has turned into garbage. */
 uint64_t demand_garbage(const struct store *s);

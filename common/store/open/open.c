@@ -156,7 +156,7 @@ static int open_segments(struct store *s, const struct found *found)
 			s->segs.format = seg->format;
 		if (!seg->header.compacted)
 			s->segs.active = seg;
-		else
+		else if (seg->sealed_ms != 0)
 			history_note_freed(&s->history, seg->sealed_ms,
 					   seg->header.base_version);
 	}

@@ -210,7 +210,10 @@ static int parse_after(struct store *s, struct follow *f, struct slice after)
 	/* Before the first record there is none to be compared. */
 	f->origin = version != 0 ? origin : 0;
 	if ((version == 0 && origin != 0 && origin != origin_of(f, 0)) ||
-	    follow_may_miss_expiry(s, f))
+	    follow_may_miss_expiry(s, f) ||
+	    /* A plain number does not say which keys its subscriber has. */
+	    (origin == 0 && version != 0 && commit_is_local(s) &&
+	     version < s->history.freed_version))
 		follow_reset(s, f);
 	return 0;
 }

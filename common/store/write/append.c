@@ -600,7 +600,8 @@ __attribute__((flatten)) int store_append(struct store *s,
 {
 	struct placed p = {0};
 	struct space_request w = {.n = n,
-				  .use = store_space_use(s, changes, n)};
+				  .use = store_space_use(s, changes, n),
+				  .changes = changes};
 	unsigned format = FORMAT_2;
 	int r = measure_record(changes, &w, &format);
 

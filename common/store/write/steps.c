@@ -183,7 +183,7 @@ int steps_begin(struct store *s, struct stepped_write *w)
 {
 	const struct space_request space = {
 		RECORD_HEADER + w->size, w->index, w->n,
-		w->grows ? SPACE_GROWTH : SPACE_DELETIONS};
+		w->grows ? SPACE_GROWTH : SPACE_DELETIONS, w->changes};
 	struct steps *x;
 	struct placed p;
 	int r = 0;
