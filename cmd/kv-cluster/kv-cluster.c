@@ -115,8 +115,7 @@ static void add_options(struct options *o, struct cluster_job *job)
 		 "cluster_data)",
 		 .text = &job->dir, .abbreviation = 1},
 		{"addr", 'a', "ADDR",
-		 "cluster nodes: HOST:PORT[,HOST:PORT...] ($KV_ADDR, if there "
-		 "is no local cluster)",
+		 "cluster nodes: HOST:PORT[,HOST:PORT...] ($KV_ADDR)",
 		 .text = &job->address},
 		{"timeout", 't', "SECONDS",
 		 "give up after this time (30, or longer while a copy "
@@ -164,19 +163,23 @@ static const char *variable(const char *name)
 
 static bool names_node_of(const char *addresses, const char *dir)
 {
-	struct address_list nodes;
+	struct address_list named;
+	struct local local;
 	bool found = false;
 
-	if (open_list_servers(&(struct kv_options){.dir = dir}, &nodes) != 0)
+	if (local_open(&local, dir) != 0 ||
+	    address_list_parse(&named, addresses) != 0)
 		return false;
-	for (size_t i = 0; i < nodes.count; i++)
-		found |= strstr(addresses, nodes.items[i].text) != NULL;
-	address_list_release(&nodes);
+	for (size_t i = 0; i < named.count; i++)
+		for (unsigned k = 0; k < local.nodes.n; k++)
+			found |= strcmp(named.items[i].text,
+					local.nodes.list[k].address) == 0;
+	address_list_release(&named);
 	return found;
 }
 
-/* Neither -a nor -d says which cluster. KV_ADDR is for clients of a local one,
- * too; so a directory that is there comes first. */
+/* Neither -a nor -d says which cluster. If KV_ADDR names the one in the default
+ * directory, that is used, so that its processes can be started and stopped. */
 static void look_around(struct cluster_job *job, const struct command *command)
 {
 	const char *address = variable("KV_ADDR");
@@ -187,14 +190,9 @@ static void look_around(struct cluster_job *job, const struct command *command)
 	if (job->dir != NULL)
 		return;
 	job->dir = "cluster_data";
-	if (command->local || address == NULL)
-		return;
-	if (access(job->dir, F_OK) != 0)
+	if (!command->local && address != NULL &&
+	    !names_node_of(address, job->dir))
 		job->address = address;
-	else if (!names_node_of(address, job->dir))
-		program_log("", program_invocation_short_name,
-			    "warning: using ./cluster_data and ignoring "
-			    "KV_ADDR: choose with -a or -d");
 }
 
 static int take_command(struct cluster_job *job, char **words)

@@ -66,8 +66,7 @@ static int order_node(struct cluster_job *job, enum cluster_order_kind kind)
 	struct cluster_order order = {
 		.kind = kind,
 		.node = slice_str(job->operand),
-		.address = slice_str(kind == CLUSTER_UPDATE ? CLUSTER_REPAIRED
-							    : ""),
+		.address = slice_str(""),
 	};
 	bool fills = kind == CLUSTER_REPAIR;
 	int r = cluster_need_node(job);
@@ -92,6 +91,23 @@ static int read_node(const char *text, struct members *one)
 	return r;
 }
 
+/* The node would refuse too, but only after it has been made a learner. */
+static int check_survivor(const struct cluster_job *job,
+			  const struct member *node)
+{
+	struct members all = job->members;
+	const struct node_status *found;
+	struct cluster_status status;
+
+	if (members_find_name(&all, node->name) == NULL && all.n < MEMBERS_MAX)
+		all.list[all.n++] = *node;
+	cluster_gather(job, &all, &status);
+	found = status_find(&status, node->name);
+	return found != NULL && found->has_newer_writes
+		       ? status_newer_error(node->address)
+		       : 0;
+}
+
 /* The other members have to know the node by its plain address. The order is
  * repeated after a leader change, and refused then if it had taken effect. */
 static int order_add(const struct cluster_job *job, const struct member *node)
@@ -103,8 +119,10 @@ static int order_add(const struct cluster_job *job, const struct member *node)
 		.kind = CLUSTER_ADD,
 		.node = slice_str(node->name),
 	};
-	int r;
+	int r = check_survivor(job, node);
 
+	if (r != 0)
+		return r;
 	if (strncmp(address, ADDRESS_TLS, prefix) == 0)
 		address += prefix;
 	order.address = slice_str(address);
@@ -207,10 +225,41 @@ int cluster_remove(struct cluster_job *job, struct out *out)
 	return r;
 }
 
+/* What a repair starts from. */
+struct patient {
+	char id[STATUS_ID_MAX]; /* "": it did not answer */
+	bool is_learner;
+};
+
+static struct patient examine(const struct cluster_job *job)
+{
+	struct patient p = {0};
+	struct cluster_status status;
+	const struct node_status *node;
+	const struct member *member;
+
+	cluster_gather(job, &job->members, &status);
+	node = status_find(&status, job->operand);
+	member = members_find_name(&status.members, job->operand);
+	if (node != NULL)
+		memcpy(p.id, node->id, sizeof(p.id));
+	p.is_learner = member != NULL && !member->voter;
+	return p;
+}
+
+/* Whether the node has its old store still. An erased one has another ID. */
+static bool is_untouched(const struct cluster_job *job,
+			 const struct patient *before)
+{
+	return !before->is_learner && before->id[0] != '\0' &&
+	       strcmp(examine(job).id, before->id) == 0;
+}
+
 /* The leader has gone or changed while it had the node repaired. If the node
- * was emptied by then, it is a learner, and the next leader goes on filling it;
+ * was erased by then, it is a learner, and the next leader goes on filling it;
  * else the order is given again. */
-static int go_on_repairing(struct cluster_job *job, struct copy_wait *w)
+static int go_on_repairing(struct cluster_job *job, struct copy_wait *w,
+			   const struct patient *before)
 {
 	struct cluster_status status;
 	const struct node_status *node;
@@ -225,36 +274,26 @@ static int go_on_repairing(struct cluster_job *job, struct copy_wait *w)
 			return r;
 		if (status.quorum && node != NULL && node->state == NODE_UP &&
 		    ask_others(job, job->operand, &member) == 0 && member.voter)
-			return strstr(node->condition, "to be repaired") != NULL
-				       ? order_node(job, CLUSTER_REPAIR)
-				       : 0;
+			break;
 	}
-}
-
-static bool was_repaired(const struct cluster_job *job)
-{
-	struct cluster_status status;
-	const struct node_status *node;
-
-	cluster_gather(job, &job->members, &status);
-	node = status_find(&status, job->operand);
-	return node != NULL && node->was_repaired &&
-	       strcmp(node->condition, "ok") == 0;
+	if (!health_awaits_repair(node->health) &&
+	    (before->is_learner ||
+	     (before->id[0] != '\0' && strcmp(node->id, before->id) != 0)))
+		return 0;
+	return order_node(job, CLUSTER_REPAIR);
 }
 
 int cluster_repair(struct cluster_job *job, struct out *out)
 {
 	struct copy_wait w = {.job = job, .name = job->operand};
-	int r;
+	struct patient before = examine(job);
+	int r = order_node(job, CLUSTER_REPAIR);
 
-	if (was_repaired(job))
-		fprintf(stderr,
-			"kv-cluster: an interrupted repair of '%s' has "
-			"finished, so it is not erased this time\n",
-			job->operand);
-	r = order_node(job, CLUSTER_REPAIR);
+	/* A leader of 0.8.0 first reports the end of an interrupted repair. */
+	if (r == 0 && is_untouched(job, &before))
+		r = order_node(job, CLUSTER_REPAIR);
 	while (r == KV_EUNKNOWN || r == KV_EUNREACHABLE)
-		r = copy_wait_end(&w, go_on_repairing(job, &w));
+		r = copy_wait_end(&w, go_on_repairing(job, &w, &before));
 	/* Interrupted after the first half: what is left is to add it. */
 	if (r == KV_ECONDITION &&
 	    is_there_already(job, job->operand, "", r) == 0)
@@ -262,9 +301,6 @@ int cluster_repair(struct cluster_job *job, struct out *out)
 			      members_find_name(&job->members, job->operand));
 	if (r == 0)
 		r = cluster_await_node(job, job->operand);
-	/* No leader has reported it; see CLUSTER_REPAIRED. */
-	if (r == 0 && w.deadline_ms != 0 && was_repaired(job))
-		(void)order_node(job, CLUSTER_UPDATE);
 	if (r == 0)
 		buf_printf(&out->buf, "%s repaired\n", job->operand);
 	return r;

@@ -165,8 +165,7 @@ static int need_whole_majority(const struct cluster_status *status)
 
 	for (unsigned i = 0; status->masterless && i < status->n; i++)
 		damaged += status->nodes[i].state == NODE_UP &&
-			   strstr(status->nodes[i].condition, "lacks values") !=
-				   NULL;
+			   status->nodes[i].health == HEALTH_DAMAGED_VALUES;
 	if (2 * damaged < status->n)
 		return 0;
 	return err_set(KV_EDAMAGED,

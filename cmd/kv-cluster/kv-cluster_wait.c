@@ -61,7 +61,7 @@ static bool has_caught_up(const struct cluster_status *status,
 {
 	if (status->masterless || status->solo)
 		return node != NULL && node->state == NODE_UP && node->quorum &&
-		       strcmp(node->condition, "ok") == 0;
+		       node->health == HEALTH_OK;
 	return status->leader != NULL && node != NULL &&
 	       node->state == NODE_UP && node->term == status->leader->term &&
 	       strcmp(node->role, "learner") != 0 && goal != 0 &&

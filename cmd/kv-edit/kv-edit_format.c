@@ -60,8 +60,8 @@ bool format_breaks_json(struct slice before, struct slice after)
 		snprintf(why, sizeof(why), "cannot be checked as JSON: %s",
 			 err_text());
 	else
-		snprintf(why, sizeof(why), "is no longer JSON%s",
-			 err_text() + strlen(JSON_INVALID));
+		snprintf(why, sizeof(why), "is no longer JSON (%s)",
+			 err_text());
 	if (check_json(before) != 0) {
 		if (json_scan_valid(after))
 			return false;

@@ -334,7 +334,7 @@ static int serve_main(int argc, char **argv)
 	else if (options->moved)
 		status = offline_moved(options->server.dir);
 	else if (options->survivor)
-		status = offline_survivor(options->server.dir);
+		status = offline_survivor(options->server.dir, options->force);
 	else
 		status = run(&job);
 	free(job.pid_file_default);

@@ -82,29 +82,41 @@ int offline_check(const char *dir)
 	return program_end(&out, damaged ? KV_EDAMAGED : 0);
 }
 
-static void warn_if_unsynced(const char *dir, struct fs *fs)
+/* KV_ECONDITION: the node has only part of its cluster's data, or none. */
+static int check_synchronised(const char *dir, struct fs *fs)
 {
 	struct primary_state state;
 	char *members = NULL;
 	const char *raft;
+	int r = 0;
 
 	(void)!quorum_members_dir(dir, fs, &members);
 	raft = members != NULL ? members : dir;
 	if (primary_state_load(&state, fs, raft) == 0 &&
-	    primary_state_is_superseded(&state)) {
-		err_set(0,
-			"warning: '%s' belongs to a second cluster, and has "
-			"none of the first one's data",
-			dir);
-		program_complain();
-	} else if (primary_was_unsynced(raft, fs)) {
-		err_set(0,
-			"warning: '%s' was still being synchronised and may "
-			"lack data; prefer another node's directory",
-			dir);
-		program_complain();
-	}
+	    primary_state_is_superseded(&state))
+		r = err_set(KV_ECONDITION,
+			    "'%s' belongs to a second cluster, and has none of "
+			    "the first one's data",
+			    dir);
+	else if (primary_was_unsynced(raft, fs))
+		r = err_set(KV_ECONDITION,
+			    "'%s' was still being synchronised and may lack "
+			    "data",
+			    dir);
 	free(members);
+	return r;
+}
+
+static void warn(void)
+{
+	err_set(0, "warning: %s", err_text());
+	program_complain();
+}
+
+static void warn_if_unsynced(const char *dir, struct fs *fs)
+{
+	if (check_synchronised(dir, fs) != 0)
+		warn();
 }
 
 static void print_lost(void *arg, const char *line)
@@ -186,49 +198,92 @@ static bool is_behind(struct store *own, const char *dir, bool masterless)
 	return behind;
 }
 
-/* A node cannot know what was written after it stopped. But it knows if it was
- * rolled back, and in a local cluster the others' directories are at hand. */
-static void warn_if_stale(struct store *store, const char *dir,
-			  const char *members, struct fs *fs)
+/* KV_ECONDITION: another node of its local cluster has more. */
+static int compare_with_others(struct store *store, const char *dir,
+			       const struct local *cluster, uint64_t id,
+			       bool masterless)
 {
+	int r = 0;
+
+	for (unsigned i = 0; r == 0 && i < cluster->nodes.n; i++) {
+		const char *name = cluster->nodes.list[i].name;
+		char *other = local_path(cluster, name);
+
+		if (other != NULL && !member_id_is_of(id, name) &&
+		    is_behind(store, other, masterless))
+			r = err_set(KV_ECONDITION,
+				    "'%s' lacks writes that node '%s' has", dir,
+				    name);
+		free(other);
+	}
+	return r;
+}
+
+/* KV_ECONDITION: the node is known to lack writes. It cannot know what was
+ * written after it stopped, but in a local cluster the others are at hand. */
+static int check_survivor(const char *dir, const char *members, struct fs *fs)
+{
+	const struct store_options options = {.fs = fs,
+					      .role = STORE_INSPECTOR,
+					      .registers = members != NULL,
+					      .replicated = members == NULL};
 	struct primary_state state;
 	struct local cluster;
+	struct store *store;
 	char parent[PATH_MAX];
+	int r = check_synchronised(dir, fs);
 
-	if (primary_state_load(&state, fs, members != NULL ? members : dir) !=
-	    0)
-		return; /* primary_survived() reports that */
-	if (state.loss == PRIMARY_COPIED || state.loss == PRIMARY_FORGOT) {
-		err_set(0,
-			"warning: '%s' was copied or restored, and lacks any "
-			"writes made since",
-			dir);
-		program_complain();
-	}
+	/* primary_survived() reports a missing state. */
+	if (r != 0 || primary_state_load(&state, fs,
+					 members != NULL ? members : dir) != 0)
+		return r;
+	if (state.loss == PRIMARY_FORGOT)
+		return err_set(KV_ECONDITION,
+			       "'%s' was rolled back, and lacks later writes",
+			       dir);
+	r = store_open(&store, dir, &options);
+	if (r != 0) /* the end of its log may be gone */
+		return r == KV_EDAMAGED ? KV_ECONDITION : r;
 	snprintf(parent, sizeof(parent), "%s/..", dir);
-	if (local_open(&cluster, parent) != 0) {
+	if (local_open(&cluster, parent) == 0) {
+		r = compare_with_others(store, dir, &cluster, state.id,
+					members != NULL);
+	} else {
 		err_set(0, "another node may have newer data: before starting "
 			   "this one, compare 'kv-serve --last-write -d DIR' "
 			   "on all that are left, and start only the one with "
 			   "the highest numbers as the survivor");
 		program_complain();
-		return;
 	}
-	for (unsigned i = 0; i < cluster.nodes.n; i++) {
-		const char *name = cluster.nodes.list[i].name;
-		char *other = local_path(&cluster, name);
+	(void)store_close(store); /* it has written nothing */
+	if (r == 0 && state.loss == PRIMARY_COPIED) {
+		err_set(0,
+			"'%s' was copied or restored, and lacks any writes "
+			"made since",
+			dir);
+		warn();
+	}
+	return r;
+}
 
-		if (other != NULL && !member_id_is_of(state.id, name) &&
-		    is_behind(store, other, members != NULL)) {
-			err_set(0,
-				"warning: '%s' lacks writes that node '%s' "
-				"has; to keep them, make that node the "
-				"survivor, and do not start this one",
-				dir, name);
-			program_complain();
-		}
-		free(other);
-	}
+/* What tell() declares. */
+enum news { MOVED, SURVIVED, SURVIVED_ANYWAY };
+
+static int prepare_survivor(const char *dir, const char *members, struct fs *fs,
+			    enum news news)
+{
+	int r = check_survivor(dir, members, fs);
+
+	if (r == KV_ECONDITION && news == SURVIVED)
+		return err_set(r,
+			       "%s: choose another node, or accept the loss "
+			       "with --force",
+			       err_text());
+	if (r == KV_ECONDITION)
+		warn();
+	else if (r != 0)
+		return r;
+	return store_forget_mark(dir, fs);
 }
 
 int offline_last_write(const char *dir)
@@ -253,8 +308,9 @@ int offline_last_write(const char *dir)
 	if (r != 0)
 		return program_fail(r);
 	out_init(&out, STDOUT_FILENO, "standard output");
-	primary_describe_write(store, options.registers, store_appended(store),
-			       &out.buf);
+	last_write_format(primary_write_at(store, options.registers,
+					   store_appended(store)),
+			  &out.buf);
 	if (options.registers)
 		buf_printf(&out.buf, " keys %" PRIu64,
 			   store_register_live(store));
@@ -266,10 +322,8 @@ int offline_last_write(const char *dir)
 
 #define CONTENT_MAX 64
 
-/* Opening the node's store shows that it is sound, and what it has; `as_it_is`:
- * though the end of its log may be gone. */
-static int tell(const char *dir, int (*say)(const char *dir, struct fs *fs),
-		bool as_it_is, char content[CONTENT_MAX])
+/* Opening the node's store shows that it is sound, and what it has. */
+static int tell(const char *dir, enum news news, char content[CONTENT_MAX])
 {
 	struct store_options options = {.lock_timeout_ms = LOCK_TIMEOUT_MS};
 	struct store *store;
@@ -280,8 +334,8 @@ static int tell(const char *dir, int (*say)(const char *dir, struct fs *fs),
 		return r;
 	options.registers = quorum_members_dir(dir, options.fs, &members) == 0;
 	options.replicated = !options.registers;
-	if (as_it_is)
-		r = store_forget_mark(dir, options.fs);
+	if (news != MOVED)
+		r = prepare_survivor(dir, members, options.fs, news);
 	if (r == 0)
 		r = store_open(&store, dir, &options);
 	if (r == 0) {
@@ -292,14 +346,11 @@ static int tell(const char *dir, int (*say)(const char *dir, struct fs *fs),
 			snprintf(content, CONTENT_MAX,
 				 "ends with entry %" PRIu64,
 				 store_appended(store));
-		if (as_it_is)
-			warn_if_stale(store, dir, members, options.fs);
 		r = store_close(store);
 	}
-	if (r == 0 && as_it_is)
-		warn_if_unsynced(dir, options.fs);
 	if (r == 0)
-		r = say(members != NULL ? members : dir, options.fs);
+		r = (news == MOVED ? primary_moved : primary_survived)(
+			members != NULL ? members : dir, options.fs);
 	free(members);
 	fs_unlock(options.fs);
 	return r;
@@ -308,7 +359,7 @@ static int tell(const char *dir, int (*say)(const char *dir, struct fs *fs),
 int offline_moved(const char *dir)
 {
 	char content[CONTENT_MAX];
-	int r = tell(dir, primary_moved, false, content);
+	int r = tell(dir, MOVED, content);
 	struct out out;
 
 	if (r != 0)
@@ -318,10 +369,10 @@ int offline_moved(const char *dir)
 	return program_end(&out, 0);
 }
 
-int offline_survivor(const char *dir)
+int offline_survivor(const char *dir, bool force)
 {
 	char content[CONTENT_MAX];
-	int r = tell(dir, primary_survived, true, content);
+	int r = tell(dir, force ? SURVIVED_ANYWAY : SURVIVED, content);
 	struct out out;
 
 	if (r != 0)

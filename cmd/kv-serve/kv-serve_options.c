@@ -599,6 +599,9 @@ static void add_repair_options(struct options *options, struct serve_options *o)
 		{"survivor", 0, NULL,
 		 "make the node in DIR its cluster's only member",
 		 .given = &o->survivor},
+		{"force", 0, NULL,
+		 "--survivor: even if it is known to lack writes",
+		 .given = &o->force},
 		{"debug-seed", 0, "N", "random seed for injected sync failures",
 		 .number = &o->server.debug_seed},
 		{"debug-rate", 0, "PERCENT",
@@ -736,6 +739,8 @@ static int check_options(struct serve_options *o)
 			       "%s cannot be combined with cluster options: "
 			       "run it once, before starting the node",
 			       o->moved ? "--moved" : "--survivor");
+	if (o->force && !o->survivor)
+		return err_set(KV_EUSAGE, "--force requires --survivor");
 	if (o->last_write && (o->stop || o->check || o->salvage || o->moved ||
 			      o->survivor || o->server.rados != NULL))
 		return err_set(KV_EUSAGE, "--last-write takes only --dir");

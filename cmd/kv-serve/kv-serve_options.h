@@ -46,6 +46,7 @@ struct serve_options {
 	bool has_ceph_option;
 	bool on_demand;
 	bool background, stop, check, salvage, moved, last_write, survivor;
+	bool force;
 	bool check_config;
 };
 

@@ -171,7 +171,8 @@ static void find_problems(struct digest *d, const struct node_digest *nd)
 		if (line_number(nd->info, signs[i].flag) != 0)
 			add_problem(d, nd, signs[i].what,
 				    line_text(nd->info, signs[i].detail));
-	if (state.len != 0 && !slice_eq(state, slice_str("ok")))
+	if (state.len != 0 &&
+	    health_read(line_text(nd->info, "state_code"), state) != HEALTH_OK)
 		add_problem(d, nd, "", state);
 	else if (slice_eq(line_text(nd->info, "quorum"), slice_str("0")))
 		add_problem(d, nd, "not in contact with a quorum",
@@ -254,7 +255,7 @@ static void add_unasked(struct digest *d, struct node_digest *nd,
 	d->has_quorum |= seen.quorum;
 	if (node->error.cause == CAUSE_CERT_EXPIRED)
 		add_problem(d, nd, "", slice_str(node->error.text));
-	if (strcmp(seen.condition, "ok") != 0)
+	if (seen.health != HEALTH_OK)
 		add_problem(d, nd, "", slice_str(seen.condition));
 }
 

@@ -9,17 +9,21 @@
 
 enum cause {
 	CAUSE_NONE,
-	CAUSE_READ_ONLY_FS,
-	CAUSE_NO_SERVER, /* nothing listens at the address */
-	CAUSE_CERT_EXPIRED,
+	/* Replies carry these: as a name to clients, as a number to nodes. */
 	CAUSE_NEEDS_TLS,
-	/* Only of replies: client/refusal.c has their messages. */
 	CAUSE_WRONG_TYPE,
 	CAUSE_NOT_INTEGER,
 	CAUSE_LOCK_LOST,
 	CAUSE_REPLY_LIMIT,
 	CAUSE_NODES_DOWN,
 	CAUSE_BAD_CURSOR,
+	/* The others stay in the process. */
+	CAUSE_READ_ONLY_FS,
+	CAUSE_NO_SERVER, /* nothing listens at the address */
+	CAUSE_CERT_EXPIRED,
+	CAUSE_NOT_JSON,
+	CAUSE_BAD_ELEMENT, /* of a vector or collection in JSON */
+	CAUSE_NOT_RECORD,  /* a JSON object has other members than a record */
 	/* An older server does not accept that field of the request. */
 	CAUSE_LACKS_AGAIN,
 	CAUSE_LACKS_PROGRESS,
@@ -30,7 +34,13 @@ enum cause {
 
 /* Returns `code`: return err_because(CAUSE_..., err_set(KV_E..., ...)); */
 int err_because(enum cause cause, int code);
+/* The same in one call. */
+#define err_cause_set(cause, ...) err_because(cause, err_set(__VA_ARGS__))
 enum cause err_cause(void);
+
+/* NULL: replies do not carry it. */
+const char *cause_name(enum cause cause);
+enum cause cause_from_name(const char *name);
 
 /* An error that has to outlast other calls, or go to another thread. */
 struct err_saved {

@@ -12,4 +12,21 @@ uint64_t clock_wall_seconds(void); /* the same, and cheaper */
 uint64_t clock_monotonic_ms(void); /* since some fixed point */
 uint64_t clock_monotonic_ns(void);
 
+/* Wall clocks that differ by no more than this agree. */
+#define CLOCK_TOLERANCE_MS 1000
+
+/* From now on, wall time is the monotonic clock plus `origin_ms` whenever the
+ * system's clock disagrees with that. 0: it is always the system's. */
+void clock_follow(int64_t origin_ms);
+uint64_t clock_system_ms(void);
+
+/* The wall time under clock_follow(). */
+static inline uint64_t clock_choose(uint64_t system_ms, uint64_t followed_ms)
+{
+	return system_ms > followed_ms + CLOCK_TOLERANCE_MS ||
+			       system_ms + CLOCK_TOLERANCE_MS < followed_ms
+		       ? followed_ms
+		       : system_ms;
+}
+
 #endif

@@ -57,6 +57,28 @@ enum cause err_cause(void)
 	return cause_kept;
 }
 
+static const char *const cause_names[] = {
+	[CAUSE_NEEDS_TLS] = "needs_tls",     [CAUSE_WRONG_TYPE] = "wrong_type",
+	[CAUSE_NOT_INTEGER] = "not_integer", [CAUSE_LOCK_LOST] = "lock_lost",
+	[CAUSE_REPLY_LIMIT] = "reply_limit", [CAUSE_NODES_DOWN] = "nodes_down",
+	[CAUSE_BAD_CURSOR] = "bad_cursor",
+};
+
+#define NCAUSES (sizeof(cause_names) / sizeof(*cause_names))
+
+const char *cause_name(enum cause cause)
+{
+	return (size_t)cause < NCAUSES ? cause_names[cause] : NULL;
+}
+
+enum cause cause_from_name(const char *name)
+{
+	for (size_t i = 1; i < NCAUSES; i++)
+		if (strcmp(name, cause_names[i]) == 0)
+			return (enum cause)i;
+	return CAUSE_NONE;
+}
+
 void err_save(struct err_saved *e)
 {
 	e->cause = cause_kept;

@@ -19,6 +19,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Field numbers of /proc/PID/stat in proc(5). */
@@ -230,7 +231,17 @@ bool process_is_named(pid_t pid, const char *pattern)
 	return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
 }
 
-bool process_cgroup_has_only(const char *name)
+static bool runs_this_program(long pid)
+{
+	char path[32];
+	struct stat own, other;
+
+	(void)snprintf(path, sizeof(path), "/proc/%ld/exe", pid);
+	return stat("/proc/self/exe", &own) == 0 && stat(path, &other) == 0 &&
+	       own.st_dev == other.st_dev && own.st_ino == other.st_ino;
+}
+
+bool process_cgroup_has_no_other_program(void)
 {
 	static const char *const mounts[] = {"", "/unified"}; /* of systemd */
 	char groups[PATH_MAX] = "\n", path[PATH_MAX], pids[512] = "", *at;
@@ -245,7 +256,7 @@ bool process_cgroup_has_only(const char *name)
 		read_text(path, pids, sizeof(pids));
 	}
 	for (at = pids; *at != '\0'; at += strspn(at, "\n"))
-		if (!process_is_named((pid_t)strtol(at, &at, 10), name))
+		if (!runs_this_program(strtol(at, &at, 10)))
 			return false;
 	return at != pids;
 }

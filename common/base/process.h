@@ -44,9 +44,9 @@ bool process_kill_descendants(pid_t oldest);
 /* Whether the name of its command matches, with FNM_EXTMATCH. */
 bool process_is_named(pid_t pid, const char *pattern);
 
-/* Whether all processes in the caller's cgroup (v2) have that name. False if
- * that is not known. */
-bool process_cgroup_has_only(const char *name);
+/* Whether all processes in the caller's cgroup (v2) run its executable. False
+ * if that is not known. */
+bool process_cgroup_has_no_other_program(void);
 
 /* Whether it has a hard limit on memory or file size, or few descriptors. */
 bool process_is_limited(void);

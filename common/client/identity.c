@@ -8,8 +8,33 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static void read_last_writes(struct cluster_identity *out, const char *name,
+			     const char *text)
+{
+	if (strcmp(name, "last_write_term") == 0)
+		out->last_write.term = strtoull(text, NULL, 10);
+	else if (strcmp(name, "last_write_index") == 0)
+		out->last_write.index = strtoull(text, NULL, 10);
+	else if (strcmp(name, "survivor_term") == 0)
+		out->survivor.term = strtoull(text, NULL, 10);
+	else if (strcmp(name, "survivor_index") == 0)
+		out->survivor.index = strtoull(text, NULL, 10);
+	else if (strcmp(name, "last_write") == 0) /* from 0.8.0 */
+		out->last_write = last_write_parse(slice_str(text));
+	else if (strcmp(name, "survivor_last_write") == 0)
+		out->survivor = last_write_parse(slice_str(text));
+}
+
+static bool has_no_cluster(enum health_state state)
+{
+	return health_awaits_repair(state) || state == HEALTH_UNADDED ||
+	       state == HEALTH_DAMAGED || state == HEALTH_CRIPPLED ||
+	       state == HEALTH_SUPERSEDED;
+}
+
 void identity_read(struct cluster_identity *out, const struct reply *reply)
 {
+	struct slice code = {0}, state = {0};
 	bool serves = true;
 
 	*out = (struct cluster_identity){0};
@@ -29,16 +54,17 @@ void identity_read(struct cluster_identity *out, const struct reply *reply)
 		else if (strcmp(name, "leader") == 0 ||
 			 strcmp(name, "lock_leader") == 0)
 			memcpy(out->leader, text, sizeof(text));
-		else if (strcmp(name, "last_write") == 0)
-			memcpy(out->last_write, text, sizeof(text));
-		else if (strcmp(name, "survivor_last_write") == 0)
-			memcpy(out->survivor, text, sizeof(text));
 		else if (strcmp(name, "members") == 0)
 			serves &= members_parse_text(&out->members, value) == 0;
 		else if (strcmp(name, "state") == 0)
-			serves &= strstr(text, "to be ") == NULL;
+			state = value;
+		else if (strcmp(name, "state_code") == 0)
+			code = value;
+		else
+			read_last_writes(out, name, text);
 	}
-	if (!serves || out->members.n == 0)
+	out->health = health_read(code, state);
+	if (!serves || has_no_cluster(out->health) || out->members.n == 0)
 		out->id = 0;
 }
 
@@ -62,8 +88,7 @@ bool identities_conflict(const struct cluster_identity *a,
 bool identity_has_newer_writes(const struct cluster_identity *a,
 			       const struct cluster_identity *b)
 {
-	return strverscmp(a->survivor, b->survivor) < 0 &&
-	       strverscmp(a->last_write, b->survivor) > 0 &&
+	return last_write_is_lost(a->last_write, a->survivor, b->survivor) &&
 	       members_find_name(&b->members, a->node) == NULL;
 }
 

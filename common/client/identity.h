@@ -5,6 +5,8 @@
 #ifndef CLIENT_IDENTITY_H
 #define CLIENT_IDENTITY_H
 
+#include "peer/health_state.h"
+#include "peer/last_write.h"
 #include "peer/members.h"
 #include "txn/request.h"
 
@@ -14,8 +16,9 @@ struct cluster_identity {
 	char node[MEMBER_NAME_MAX + 1];
 	char leader[MEMBER_NAME_MAX + 1]; /* "": none */
 	struct members members;
-	/* Of a node that was removed; of a survivor when it began. Or "". */
-	char last_write[MEMBER_NAME_MAX + 1], survivor[MEMBER_NAME_MAX + 1];
+	/* Of a node that was removed; of a survivor when it began. Or zeros. */
+	struct last_write last_write, survivor;
+	enum health_state health; /* only from info */
 };
 
 /* From a reply to info, or to a ping with request.wants_identity. */

@@ -77,6 +77,7 @@ static int keep_job(struct client_queue *q, const struct reply *reply)
 		return err_sys(ENOMEM, "cannot allocate a job");
 	q->version = item->version;
 	q->tries = reply->count;
+	q->wants_renewal = reply->job.wants_renewal;
 	return 0;
 }
 
@@ -139,7 +140,8 @@ static int take_fresh(kv *db, struct client_lock *lock, uint64_t wait_ms)
 {
 	int r = ask(db, lock, wait_ms);
 
-	if (r == 0 && is_old(lock))
+	if (r == 0 && (is_old(lock) ||
+		       (lock->queue != NULL && lock->queue->wants_renewal)))
 		r = lock_renew(db, lock);
 	if (r == 0 && is_old(lock))
 		r = err_set(KV_ETIMEOUT, "cannot acquire the lock: the server "

@@ -23,7 +23,8 @@ struct client_queue {
 	/* The one that was taken; there is a NUL behind both. */
 	struct buf key, value;
 	uint64_t version;
-	uint64_t tries; /* so often it was taken before, and not done */
+	uint64_t tries;	    /* so often it was taken before, and not done */
+	bool wants_renewal; /* see job_outcome */
 };
 
 struct client_lock {

@@ -1,6 +1,5 @@
 /*
- * refusal.c - see refusal.h. Released clients depend on these words too, so a
- * server must keep them. The first match counts, and a key may contain any
+ * refusal.c - see refusal.h. The first match counts, and a key may contain any
  * words, so the row whose message quotes one comes first.
  */
 #include "client/refusal.h"
@@ -36,7 +35,7 @@ static const struct refusal table[] = {
 };
 /* clang-format on */
 
-const struct refusal *refusal_of(const struct reply *reply)
+static const struct refusal *find(const struct reply *reply)
 {
 	const struct refusal *row = table;
 
@@ -45,4 +44,11 @@ const struct refusal *refusal_of(const struct reply *reply)
 		strstr(reply->message, row->words) == NULL))
 		row++;
 	return row;
+}
+
+struct refusal refusal_of(const struct reply *reply)
+{
+	if (cause_name(reply->cause) != NULL)
+		return (struct refusal){.cause = reply->cause};
+	return *find(reply);
 }

@@ -1,6 +1,6 @@
 /*
- * refusal.h - classifies a reply with an error. The protocol carries only a
- * code and a message, so this is the one place that looks at the message.
+ * refusal.h - the cause of a reply with an error. Servers up to 0.8.0 send
+ * none, so this is the one place that looks at their messages.
  */
 #ifndef CLIENT_REFUSAL_H
 #define CLIENT_REFUSAL_H
@@ -10,12 +10,12 @@
 
 struct refusal {
 	int code;
-	const char *words; /* part of the message, in every release */
+	const char *words; /* part of the message */
 	enum cause cause;
 	const char *too_old_to; /* of a search; or NULL */
 };
 
-/* Never NULL: any other reply has CAUSE_NONE. */
-const struct refusal *refusal_of(const struct reply *reply);
+/* Any other reply has CAUSE_NONE. */
+struct refusal refusal_of(const struct reply *reply);
 
 #endif

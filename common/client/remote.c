@@ -457,7 +457,7 @@ static int exchange(struct remote *r, const struct request *req,
 
 	if (code != 0 || reply->code == 0)
 		return code;
-	cause = refusal_of(reply)->cause;
+	cause = refusal_of(reply).cause;
 	if (r->ahead != 0 && cause == CAUSE_BAD_CURSOR) {
 		r->lacks_next = true;
 		return round_trip(r, req, deadline_ms, reply, again);
@@ -514,7 +514,7 @@ static int exchange_marked(struct remote *r, const struct request *req,
 {
 	int code = exchange(r, req, deadline_ms, reply, again);
 
-	if (code != 0 || refusal_of(reply)->cause != CAUSE_LACKS_AGAIN)
+	if (code != 0 || refusal_of(reply).cause != CAUSE_LACKS_AGAIN)
 		return code;
 	buf_clear(&r->out);
 	json_request_write(&r->out, req, now_for(req));

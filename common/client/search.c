@@ -148,7 +148,7 @@ static int tell_groups(const struct reply *reply,
  * The query has passed search_check_query(). */
 static int explain_refusal(int r, const struct reply *reply)
 {
-	const char *what = refusal_of(reply)->too_old_to;
+	const char *what = refusal_of(reply).too_old_to;
 
 	if (what == NULL || r != reply->code)
 		return r;

@@ -109,8 +109,6 @@ static void take_line(struct node_status *node, const struct info_line *line)
 	else if (strcmp(line->name, "lock_leader") == 0)
 		node->is_lock_leader =
 			slice_eq(line->text, slice_str(node->name));
-	else if (strcmp(line->name, "repair") == 0)
-		node->was_repaired = true;
 	else if (strcmp(line->name, "disk_stalled") == 0)
 		node->disk_stalled = take_number(line->text) != 0;
 }
@@ -180,6 +178,7 @@ static void take_reply(struct cluster_status *status, struct node_status *node,
 	}
 	for (size_t i = 0; i < reply->ninfo; i++)
 		take_line(node, &reply->info[i]);
+	node->health = known->health;
 	node->masterless = is_masterless(reply);
 	if (tls_check_expiry(node->expiry, text) == TLS_EXPIRED)
 		status->expired = node;
@@ -261,18 +260,21 @@ bool status_take_report(struct node_status *node, const struct reply *witness)
 {
 	struct slice state =
 		find_state(find_line(witness, "member_states"), node->name);
+	enum health_state health = health_read(
+		find_state(find_line(witness, "member_codes"), node->name),
+		state);
 	struct cluster_identity known;
 	const struct member *member;
 
 	identity_read(&known, witness);
 	member = members_find_name(&known.members, node->name);
-	if (member == NULL || state.len == 0 ||
-	    slice_eq(state, slice_str("unreachable")))
+	if (member == NULL || state.len == 0 || health == HEALTH_UNREACHABLE)
 		return false;
 	node->state = NODE_UP;
 	node->reported = true;
 	take_text(node->condition, sizeof(node->condition), state);
-	node->quorum = slice_eq(state, slice_str("ok"));
+	node->health = health;
+	node->quorum = health == HEALTH_OK;
 	node->masterless = is_masterless(witness);
 	if (node->masterless)
 		return true;
@@ -364,6 +366,7 @@ static void mark_strangers(struct cluster_status *status,
 			continue;
 		strlcpy(node->condition, "not a member of the cluster",
 			sizeof(node->condition));
+		node->health = HEALTH_REMOVED;
 		status->strangers++;
 	}
 }
@@ -398,7 +401,7 @@ static unsigned count_tolerated(const struct cluster_status *status)
 
 		voters += m->voter;
 		healthy += m->voter && node != NULL && node->state == NODE_UP &&
-			   node->quorum && strcmp(node->condition, "ok") == 0;
+			   node->quorum && node->health == HEALTH_OK;
 	}
 	return healthy > voters / 2 ? healthy - voters / 2 - 1 : 0;
 }
@@ -413,6 +416,12 @@ static bool speaks_for_quorum(const struct cluster_status *status,
 	       (status->masterless || node->reported ||
 		(leader != NULL && !status_has_figures(leader) &&
 		 (leader->reported || leader->refuses)));
+}
+
+static void set_health(struct node_status *node, enum health_state health)
+{
+	node->health = health;
+	strlcpy(node->condition, health_text(health), sizeof(node->condition));
 }
 
 static void summarise(struct cluster_status *status,
@@ -434,17 +443,18 @@ static void summarise(struct cluster_status *status,
 				status->split[1] = node;
 			}
 		for (unsigned k = 0; k < status->n; k++)
-			if (identity_has_newer_writes(&known[i], &known[k]))
-				status->newer = node;
+			node->has_newer_writes |=
+				identity_has_newer_writes(&known[i], &known[k]);
+		if (node->has_newer_writes || node->health == HEALTH_NEWER)
+			status->newer = node;
 		status->masterless = status->masterless || node->masterless;
 		if (status->solo) {
 			strlcpy(node->role, "solo", sizeof(node->role));
-			strlcpy(node->condition, "ok", sizeof(node->condition));
+			set_health(node, HEALTH_OK);
 			status->quorum = node->quorum = true;
 		}
-		if (node->disk_stalled && strcmp(node->condition, "ok") == 0)
-			strlcpy(node->condition, "disk stalled",
-				sizeof(node->condition));
+		if (node->disk_stalled && node->health == HEALTH_OK)
+			set_health(node, HEALTH_STALLED);
 		/* One that was deposed may not know it yet. */
 		if (strcmp(node->role, "leader") == 0 &&
 		    (leader == NULL || node->term > leader->term)) {
@@ -660,11 +670,6 @@ bool status_copy(const struct cluster_status *status,
 	return status_has_figures(node) && m != NULL && !m->voter;
 }
 
-static bool says(const struct node_status *node, const char *what)
-{
-	return node->state == NODE_UP && strstr(node->condition, what) != NULL;
-}
-
 const char *status_advice(const struct cluster_status *status)
 {
 	unsigned copied = 0, lost = 0, waiting = 0;
@@ -674,19 +679,21 @@ const char *status_advice(const struct cluster_status *status)
 		const struct node_status *node = &status->nodes[i];
 		bool is_empty = node->last == 0 && node->keys == 0;
 
-		if (says(node, "two clusters"))
+		has_entries = has_entries || !is_empty;
+		if (node->state != NODE_UP)
+			continue;
+		if (node->health == HEALTH_SUPERSEDED ||
+		    node->health == HEALTH_CONTESTED)
 			return "nodes have started without their data and "
 			       "founded "
 			       "a second cluster: stop them, mount the volumes "
 			       "and "
 			       "start them. See \"There are two clusters\" in "
 			       "kv-troubleshooting(7)";
-		copied += says(node, "was copied");
-		lost += says(node, "to be repaired");
+		copied += node->health == HEALTH_COPIED;
+		lost += health_awaits_repair(node->health);
 		/* Members of a new cluster wait too, but all are empty. */
-		waiting +=
-			is_empty && says(node, "waiting for the other members");
-		has_entries = has_entries || !is_empty;
+		waiting += is_empty && node->health == HEALTH_WAITING;
 	}
 	if (status->leader != NULL || status->quorum)
 		return NULL;

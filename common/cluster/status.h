@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "cluster/local.h"
+#include "peer/health_state.h"
 #include "peer/members.h"
 #include "tls/expiry.h"
 #include "txn/request.h"
@@ -45,9 +46,9 @@ struct node_status {
 	char via[MEMBER_ADDRESS_MAX + 1];
 	/* What follows is there if it is up. */
 	char role[STATUS_ROLE_MAX];
-	char leader[MEMBER_NAME_MAX + 1];     /* whom it follows; "" none */
-	char condition[STATUS_CONDITION_MAX]; /* "ok", or what keeps it from
-						 taking part fully */
+	char leader[MEMBER_NAME_MAX + 1]; /* whom it follows; "" none */
+	enum health_state health;
+	char condition[STATUS_CONDITION_MAX]; /* that, in its own words */
 	char release[STATUS_RELEASE_MAX];     /* "0.2.0" */
 	char id[STATUS_ID_MAX];		      /* changes when it is erased */
 	uint64_t live_bytes, incoming_bytes, swept;
@@ -56,7 +57,7 @@ struct node_status {
 	/* A majority is there and answers it; where one leads: and it does. */
 	bool quorum;
 	bool disk_stalled, masterless, is_lock_leader;
-	bool was_repaired; /* and no command has reported that */
+	bool has_newer_writes; /* than the survivor that left it out */
 	struct tls_expiry expiry;
 	/* By how much its clock is ahead of the leader's, if it knows. */
 	bool has_clock;

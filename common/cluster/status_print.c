@@ -3,6 +3,8 @@
  */
 #include "cluster/status.h"
 
+#include "base/clock.h"
+
 #include "cli/human.h"
 #include "cli/records.h"
 
@@ -177,18 +179,15 @@ static void write_rows(const struct cluster_status *status, struct buf *out)
 static bool is_troubled(const struct node_status *node)
 {
 	return node->state == NODE_UP && node->condition[0] != '\0' &&
-	       strcmp(node->condition, "ok") != 0;
+	       node->health != HEALTH_OK;
 }
-
-/* What is less may be a matter of the moment, and harms nobody. */
-#define CLOCK_TROUBLE_MS 1000
 
 static void write_clock(const struct node_status *node, struct buf *out)
 {
 	int64_t ahead = node->clock_ahead_ms;
 
 	if (node->state == NODE_UP && node->has_clock &&
-	    (ahead > CLOCK_TROUBLE_MS || ahead < -CLOCK_TROUBLE_MS))
+	    (ahead > CLOCK_TOLERANCE_MS || ahead < -CLOCK_TOLERANCE_MS))
 		buf_printf(out, "%s: its clock is %.1f s %s the leader's\n",
 			   node->name,
 			   (double)(ahead < 0 ? -ahead : ahead) / 1000,

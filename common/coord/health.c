@@ -3,7 +3,27 @@
  */
 #include "coord/health.h"
 
+#include <assert.h>
 #include <stdio.h>
+
+struct slice health_encode(enum health_state state, char room[HEALTH_TEXT_MAX])
+{
+	int n = snprintf(room, HEALTH_TEXT_MAX, "%s%c%c", health_text(state),
+			 '\0', (char)state);
+
+	assert(n < (int)HEALTH_TEXT_MAX);
+	return slice_of(room, (size_t)n);
+}
+
+static enum health_state decode(struct slice body)
+{
+	unsigned char state;
+
+	if (body.len < 2 || body.data[body.len - 2] != '\0')
+		return health_read(slice_str(""), body);
+	state = (unsigned char)body.data[body.len - 1];
+	return state < HEALTH_STATES ? (enum health_state)state : HEALTH_OTHER;
+}
 
 void health_take(struct health_reports *h, const struct frame *f,
 		 uint64_t now_ms)
@@ -16,7 +36,8 @@ void health_take(struct health_reports *h, const struct frame *f,
 			slot = &h->reports[i];
 	slot->id = f->health.node;
 	slot->expires_ms = now_ms + HEALTH_VALID_MS;
-	snprintf(slot->state, sizeof(slot->state), "%.*s", (int)f->body.len,
+	slot->state = decode(f->body);
+	snprintf(slot->text, sizeof(slot->text), "%.*s", (int)f->body.len,
 		 f->body.data);
 }
 
@@ -26,14 +47,6 @@ void health_forget(struct health_reports *h, uint64_t id)
 		if (h->reports[i].id == id)
 			h->reports[i].expires_ms = 0;
 	h->due_ms = 0;
-}
-
-/* These words are part of the protocol. */
-bool health_is_loss(const char *state)
-{
-	return strstr(state, "to be repaired") != NULL ||
-	       strstr(state, "damaged") != NULL ||
-	       strstr(state, "failed") != NULL;
 }
 
 const struct health_report *health_find(const struct health_reports *h,

@@ -33,6 +33,12 @@ void info_add_text(struct info_lines *l, const char *name, const char *fmt, ...)
 	info_add_since(l, name, before);
 }
 
+void info_add_state(struct info_lines *l, enum health_state state)
+{
+	info_add_text(l, "state", "%s", health_text(state));
+	info_add_text(l, "state_code", "%s", health_name(state));
+}
+
 void info_add_signed(struct info_lines *l, const char *name, int64_t value)
 {
 	info_add_text(l, name, "%lld", (long long)value);

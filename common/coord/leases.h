@@ -21,6 +21,7 @@ struct lease {
 	uint64_t granted; /* for the owner: when it was last requested */
 	off_t flag;	  /* for the owner: its holder's (fs/holders.h); or 0 */
 	uint64_t ends_ms; /* for the owner */
+	bool renewed;	  /* for the owner: since it was granted or loaded */
 	bool has_state;	  /* of a job, in the store: see lease_set_state() */
 	bool suspect;	  /* that state may be stale */
 	LIST_ENTRY(lease) next_suspect;

@@ -125,6 +125,7 @@ static struct lease *hold(struct locks *l, struct slice name,
 			     lease_schedule(&l->leases, lock, until_ms);
 	if (lock != NULL && lock->held) {
 		lock->flag = 0;
+		lock->renewed = false;
 		lock->ends_ms = until_ms;
 		return lock;
 	}
@@ -171,8 +172,10 @@ struct lease *locks_note_grant(struct locks *l, struct slice name, uint64_t now,
 	struct lease *lock =
 		note_held(l, name, req->changes[0].value, now, req->ttl_ms);
 
-	if (lock != NULL)
+	if (lock != NULL) {
 		lock->granted = l->requests;
+		lock->renewed = req->token != 0;
+	}
 	return lock;
 }
 

@@ -363,6 +363,7 @@ static void expire(struct locks *l, struct lease *lock, uint64_t now)
 		.changes = &change,
 		.nchanges = 1,
 		.job.end = JOB_DIED,
+		.job.unconfirmed = !lock->renewed,
 		.job.found_dead = lock->flag != 0 && lock->granted == 0,
 	};
 	struct reply reply;

@@ -13,6 +13,10 @@
  * Whoever wants a job of a queue (OP_TAKE) waits in the same manner: until one
  * is free or, with KV_IF_PRESENT, until none is left.
  *
+ * The reply to a take may never arrive, so its attempt is not held against the
+ * job until the holder has renewed the lock. A worker with a limit of tries is
+ * asked to do that at once, since a renewal writes nothing.
+ *
  * A delay or backoff is stored with its start, so it ends at the same
  * wall-clock time on every future leader. A job with state (ops/job.h) stays
  * in the table even while it is free: when its key changes, the state is

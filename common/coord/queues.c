@@ -145,6 +145,7 @@ static enum take_result take(struct locks *l, uint64_t now,
 			       : TAKE_EMPTY;
 	lock = locks_note_grant(l, reply->items[0].key, now, req);
 	reply->count = reply->job.attempts - 1;
+	reply->job.wants_renewal = req->job.tries != 0;
 	if (lock != NULL)
 		lease_set_state(&l->leases, lock, true, false);
 	return TAKE_ANSWERED;

@@ -58,8 +58,11 @@ struct replica_events {
 	/* The same for one more job, which may run beside that. */
 	void (*start_side_job)(void *arg, void (*run)(void *job),
 			       void (*done)(void *job), void *job);
-	/* The wall clock, in ms since 1970. */
+	/* The machine's wall clock, in ms since 1970. */
 	uint64_t (*wall_ms)(void *arg);
+	/* See clock_follow(). NULL for the Raft group of a masterless cluster,
+	 * which asks a quorum's clocks about each expiry. */
+	void (*follow_clock)(int64_t origin_ms);
 	/* A sentence for the server's log. */
 	void (*log)(void *arg, const char *line);
 	void *arg;

@@ -317,8 +317,8 @@ int op_scan_level(struct txn *t, const struct request *req, struct reply *reply)
 
 	/* The page of a snapshot would ignore the limit. */
 	if (req->cursor.len != 0 && req->cursor.data[0] != 'k')
-		return err_set(KV_EDATA,
-			       "invalid scan cursor for 'separators'");
+		return err_cause_set(CAUSE_BAD_CURSOR, KV_EDATA,
+				     "invalid scan cursor for 'separators'");
 	reply->items = txn_alloc(t, limit * sizeof(*reply->items));
 	if (reply->items == NULL)
 		return txn_no_memory();

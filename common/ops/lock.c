@@ -242,8 +242,8 @@ int op_lock(struct txn *t, const struct request *req, struct reply *reply)
 		}
 	}
 	if (req->token != 0)
-		return err_set(
-			KV_ECONDITION,
+		return err_cause_set(
+			CAUSE_LOCK_LOST, KV_ECONDITION,
 			"'%s' is no longer held under fencing token %" PRIu64,
 			key_text(c->key, text), req->token);
 	return found ? refuse_held(t, c->key, &held)
@@ -292,7 +292,9 @@ static int end_attempt(struct txn *t, const struct request *req,
 	s.running = false;
 	if (req->job.end == JOB_RELEASED && req->ttl_ms == 0)
 		return job_state_write(t, name, &s);
-	s.failures += s.failures != UINT32_MAX;
+	/* Not twice in a row: the job may be what kills its workers. */
+	if (!req->job.unconfirmed || s.tries == 0 || s.last == JOB_DIED)
+		s.failures += s.failures != UINT32_MAX;
 	s.last = req->job.end;
 	s.status = req->job.status;
 	if (req->job.tries != 0 && s.tries != 0)
@@ -813,7 +815,8 @@ int op_check_lock(struct txn *t, struct slice name, uint64_t token)
 	if (r != 0 || t->failed != 0)
 		return r != 0 ? r : t->failed;
 	return holds ? 0
-		     : err_set(KV_ECONDITION,
+		     : err_cause_set(
+			       CAUSE_LOCK_LOST, KV_ECONDITION,
 			       "the lock '%s' is no longer held under fencing "
 			       "token %" PRIu64 ", or is in another store",
 			       key_text(name, text), token);

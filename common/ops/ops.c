@@ -17,10 +17,10 @@
 
 int op_refuse_values(size_t max)
 {
-	return err_set(KV_ETOOBIG,
-		       "the values exceed the reply limit of %zu bytes; "
-		       "request fewer keys",
-		       max);
+	return err_cause_set(CAUSE_REPLY_LIMIT, KV_ETOOBIG,
+			     "the values exceed the reply limit of %zu bytes; "
+			     "request fewer keys",
+			     max);
 }
 
 /* As txn_has_key(), but a damaged value counts as found. */
@@ -227,8 +227,8 @@ int op_add(struct txn *t, struct slice key, int64_t by, uint64_t expires_ms,
 	char *text;
 
 	if (txn_get(t, key, &item) && !int_from_text(item.value, &value))
-		return err_set(KV_EDATA,
-			       "value is not an integer or out of range");
+		return err_cause_set(CAUSE_NOT_INTEGER, KV_EDATA,
+				     "value is not an integer or out of range");
 	if (t->failed != 0)
 		return t->failed;
 	if (__builtin_add_overflow(value, by, sum))
@@ -455,5 +455,6 @@ void request_fail(const struct request *req, struct reply *reply, int code)
 		req->out->len -= reply->raw.len;
 	reply->raw.len = 0;
 	reply->code = code;
+	reply->cause = err_cause();
 	reply->message = err_text();
 }

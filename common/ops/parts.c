@@ -13,8 +13,8 @@ bool parts_are_wanted(struct txn *t, const struct request *req,
 	char text[KEY_TEXT_MAX];
 
 	if (!req->wants_parts)
-		t->failed = err_set(
-			KV_EDATA,
+		t->failed = err_cause_set(
+			CAUSE_WRONG_TYPE, KV_EDATA,
 			"'%s' holds a %s, and this client reads only strings: "
 			"use the kv-get of this server's release",
 			key_text(head->key, text), type_name(item_type(head)));

@@ -346,8 +346,8 @@ static int digit_value(char c)
 
 static int refuse_cursor(void)
 {
-	return err_set(
-		KV_EDATA,
+	return err_cause_set(
+		CAUSE_BAD_CURSOR, KV_EDATA,
 		"invalid scan cursor: use the cursor from the previous reply");
 }
 

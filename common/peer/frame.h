@@ -36,6 +36,9 @@
  *	9	the member list, kv.raft and hellos have the founding
  *		(coord/primary/primary_founding.c); nodes echo probes
  *		(peer/link_meter.h) and announce writes (QUORUM_WRITING)
+ *	10	forwarded RESP commands have receipts (proto/resp/receipt.h)
+ *	11	FRAME_HEALTH has a state, and a forwarded error its cause; a
+ *		leader sends FRAME_SURVIVOR to learners
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -43,13 +46,14 @@
 #include "peer/members.h"
 
 #define PROTOCOL_LOWEST 6u
-#define PROTOCOL_HIGHEST 10u
+#define PROTOCOL_HIGHEST 11u
 #define PROTOCOL_GROUPS 7u /* also bitmaps, HyperLogLogs and SLOWLOG */
 #define PROTOCOL_SHARED_SCRIPTS 7u
 #define PROTOCOL_OVERLAP 8u
 #define PROTOCOL_FOUNDING 9u
 #define PROTOCOL_WAIT 9u
 #define PROTOCOL_RECEIPTS 10u /* see proto/resp/receipt.h */
+#define PROTOCOL_SURVIVOR 11u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -61,7 +65,8 @@ enum frame_kind {
 	FRAME_FORWARD = 4,
 	/* body: the reply, or an error message. Since protocol 8, that of a
 	 * bulk write's condition is followed by a NUL and the item's index in 8
-	 * bytes, which older nodes ignore. */
+	 * bytes, which older nodes ignore. Since 11, one with an enum cause is
+	 * followed by a NUL and that, in 1 byte. */
 	FRAME_FORWARDED = 5,
 	/* The members list you with another directory id, as the leader of that
 	 * term knows. */
@@ -84,10 +89,13 @@ enum frame_kind {
 	FRAME_SENTINEL = 17, /* a client has asked the sender for the master */
 	FRAME_PROTOCOL = 18, /* from a leader: the protocol that it writes */
 	FRAME_READERS = 20,  /* the log has had a backup or subscriber */
-	FRAME_HEALTH = 25,   /* body: the sender's state; see coord/health.h */
-	FRAME_PROBE = 26,    /* see peer/link_meter.h */
+	/* body: the text of the sender's state; since protocol 11, a NUL and
+	 * the enum health_state (1) follow. See coord/health.h. */
+	FRAME_HEALTH = 25,
+	FRAME_PROBE = 26, /* see peer/link_meter.h */
 	FRAME_ECHO = 27,
 	FRAME_SENTINEL_PORT = 28, /* a notice: the sender has one */
+	FRAME_SURVIVOR = 29, /* its last write (peer/last_write.h); or zeros */
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */
@@ -156,6 +164,9 @@ struct frame {
 		struct {
 			uint64_t node;
 		} health;
+		struct {
+			uint64_t term, index;
+		} survivor;
 		struct {
 			uint64_t node, dir_id, list; /* members as of */
 		} quorum;

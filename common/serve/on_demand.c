@@ -119,7 +119,7 @@ static void hand_over(struct on_demand *d)
 static bool outlives_unit(struct on_demand *d)
 {
 	return ++d->ticks % UNIT_TICKS == 0 &&
-	       process_cgroup_has_only("kv-serve");
+	       process_cgroup_has_no_other_program();
 }
 
 static void on_tick(uv_timer_t *timer)

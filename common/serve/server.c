@@ -287,7 +287,7 @@ static void warn_of_expiry(struct server *server, const struct tls_server *tls)
 	const struct tls_expiry e = tls_server_expiry(tls);
 	char text[TLS_EXPIRY_TEXT_MAX];
 
-	if (e.own != 0 && e.own <= clock_wall_seconds())
+	if (e.own != 0 && e.own <= clock_system_ms() / 1000)
 		say(server,
 		    "the certificate in '%s' has expired: clients will reject "
 		    "it",

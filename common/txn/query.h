@@ -32,7 +32,7 @@
 #ifndef BASE_QUERY_H
 #define BASE_QUERY_H
 
-#include "base/err.h"
+#include "base/cause.h"
 #include "base/slice.h"
 
 #include <stdint.h>
@@ -145,10 +145,10 @@ static inline int search_refuse_conditions(void)
 
 static inline int search_refuse_reply(size_t reply_max)
 {
-	return err_set(KV_ETOOBIG,
-		       "the search results exceed the reply limit of %zu "
-		       "bytes; request fewer results",
-		       reply_max);
+	return err_cause_set(CAUSE_REPLY_LIMIT, KV_ETOOBIG,
+			     "the search results exceed the reply limit of %zu "
+			     "bytes; request fewer results",
+			     reply_max);
 }
 
 /* The usual marks, and how long others may be. */

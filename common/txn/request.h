@@ -11,6 +11,7 @@
 #ifndef BASE_REQUEST_H
 #define BASE_REQUEST_H
 
+#include "base/cause.h"
 #include "base/slice.h"
 #include "kv.h"
 
@@ -61,10 +62,6 @@ enum cluster_order_kind {
 	CLUSTER_CUT,	  /* nodes: links to exactly these are cut; a debug
 			     order that is obeyed only if the server allows it */
 };
-
-/* As the address of an update: the client has seen the node's repair finish.
- * Every release refuses that order, so it can erase nothing. */
-#define CLUSTER_REPAIRED "repaired"
 
 struct cluster_order {
 	enum cluster_order_kind kind;
@@ -298,10 +295,11 @@ struct job_options {
 	uint8_t status;
 	bool nested; /* every key with the prefix is a job; see txn/name.h */
 	/* Set by the coordinator: */
-	bool stays;	 /* the move has failed: back off instead */
-	bool lenient;	 /* it met damage that does not heal; see ops/lock.c */
-	bool found_dead; /* it may have died as soon as it had the lock */
-	uint64_t stamp;	 /* unlock in Ceph: only if the lock has it; 0: any */
+	bool stays;	  /* the move has failed: back off instead */
+	bool lenient;	  /* it met damage that does not heal; see ops/lock.c */
+	bool found_dead;  /* it may have died as soon as it had the lock */
+	bool unconfirmed; /* its holder may never have received the job */
+	uint64_t stamp;	  /* unlock in Ceph: only if the lock has it; 0: any */
 };
 
 /* What a push, take or unlock has left of a job, for the coordinator. */
@@ -310,6 +308,7 @@ struct job_outcome {
 	uint64_t wall_ms; /* when jobs were restored */
 	uint32_t attempts;
 	bool has_state;
+	bool wants_renewal; /* a take: to confirm that the job has arrived */
 	bool moved; /* to its dead-letter key; with an error: that was tried */
 	struct slice dead; /* that key; only until the next request */
 };
@@ -511,6 +510,7 @@ enum reply_stage {
 struct reply {
 	enum op op;
 	int code;
+	enum cause cause;
 	const char *message; /* with an error: a sentence */
 	/* KV_EUNAVAILABLE: this node knows that waiting is of no use;
 	 * KV_EUNKNOWN: nobody will ever tell. */

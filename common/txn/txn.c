@@ -91,10 +91,10 @@ bool txn_refuse_type(struct txn *t, struct slice key)
 	char text[KEY_TEXT_MAX];
 
 	t->wrong_type = true;
-	t->failed = err_set(KV_EDATA,
-			    "'%s' holds the wrong type of value for this "
-			    "operation",
-			    key_text(key, text));
+	t->failed = err_cause_set(CAUSE_WRONG_TYPE, KV_EDATA,
+				  "'%s' holds the wrong type of value for this "
+				  "operation",
+				  key_text(key, text));
 	return false;
 }
 

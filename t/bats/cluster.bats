@@ -238,10 +238,9 @@ status_has() {
 	assert_output --partial "none in 'cluster_data': specify its directory with -d"
 	KV_ADDR='' run -1 env -C elsewhere kv-cluster restart
 	assert_output --partial "create one with 'kv-cluster start'"
-	KV_ADDR=127.0.0.1:1 run -0 kv-cluster status
+	KV_ADDR=127.0.0.1:1 run -69 kv-cluster status -t 1
 	mkdir elsewhere/cluster_data
-	run ! env -C elsewhere kv-cluster status
-	assert_output --partial 'using ./cluster_data and ignoring KV_ADDR'
+	run -0 env -C elsewhere kv-cluster status
 }
 
 # bats test_tags=full

@@ -59,14 +59,12 @@ setup() {
 	assert_output ''
 }
 
-@test "kv-cluster warns if ./cluster_data is not the cluster of KV_ADDR" {
+@test "kv-cluster prefers KV_ADDR to another cluster in ./cluster_data" {
 	mkdir cluster_data
 	start_server
-	echo "n1=127.0.0.1:$port" >cluster_data/nodes
-	KV_ADDR=unix:other run kv-cluster status
-	assert_output --partial 'ignoring KV_ADDR'
-	KV_ADDR=127.0.0.1:$port run kv-cluster status
-	refute_output --partial 'ignoring KV_ADDR'
+	echo "n1=127.0.0.1:${port%?}" >cluster_data/nodes
+	KV_ADDR=127.0.0.1:$port run -0 kv-cluster status
+	assert_output --partial "127.0.0.1:$port"
 }
 
 @test "a fenced write reports a missing lock, but not an unmet condition" {

@@ -94,7 +94,19 @@ survive_by_mistake() {
 	up n2
 	run -69 kv-cluster status
 	assert_output --partial 'has newer writes'
-	kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
+	run -69 kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
+	assert_output --partial 'keep its directory'
+	[[ $(node_info n1 members) != *n2* ]]
+	# The node refuses too, if the order bypasses kv-cluster.
+	run -0 ask n1 '{"op":"cluster_add","node":"n2","address":"127.0.0.1:'"${ports[n2]}"'"}'
+	assert_output --partial 'was not erased'
+	await_info n2 state_code newer
+	kill_node n2
+	mv n2 kept
+	kv-serve --salvage -d kept --to salvaged
+	assert_equal "$(kv-get -d salvaged owner)" newer
+	up n2
+	eventually kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
 	kv-cluster status -a "127.0.0.1:${ports[n2]},127.0.0.1:${ports[n1]}"
 	# A node that is removed later has all that the survivor had.
 	kv-set -a "127.0.0.1:${ports[n1]}" later 1

@@ -197,7 +197,9 @@ await_sound() {
 	flip_text n1 needle
 	run -65 kv-serve --check -d n1
 	assert_output --partial 'synced records are missing'
-	run -0 kv-serve --survivor -d n1
+	run -1 kv-serve --survivor -d n1
+	run -65 kv-serve --check -d n1
+	run -0 kv-serve --survivor --force -d n1
 	start_node n1
 	await_leader n1
 	run -0 kv-get -a "127.0.0.1:${ports[n1]}" first

@@ -422,7 +422,7 @@ has_copy() {
 }
 
 # bats test_tags=full
-@test "a node that is repaired brings nothing of its own into the cluster" {
+@test "a node with newer writes is repaired only with an empty directory" {
 	start_local_cluster --mode masterless
 	kv-set a old
 	kv-set b old
@@ -436,9 +436,13 @@ has_copy() {
 	kv-cluster stop
 	rm -r cluster_data/n1
 	mv copy cluster_data/n1
-	kv-serve --survivor -d cluster_data/n1
+	kv-serve --survivor --force -d cluster_data/n1
 	kv-cluster up n1
 	for node in n2 n3; do
+		kv-cluster up $node
+		run ! kv-cluster repair $node
+		kv-cluster down $node
+		mv cluster_data/$node $node
 		kv-cluster up $node
 		kv-cluster repair $node
 	done

@@ -161,17 +161,21 @@ chooses_a_survivor() {
 	kv-set key late
 	kv-cluster stop
 	cp -a local/n1 copy
-	says 0 "warning: 'local/n2' lacks writes that node 'n3' has" kv-serve --survivor -d local/n2
+	sums() { find local/n2 -name kv.raft -o -name kv.mark -o -name '0*.log' | sort | xargs cksum; }
+	before=$(sums)
+	says 1 "'local/n2' lacks writes that node" kv-serve --survivor -d local/n2
+	assert_equal "$(sums)" "$before"
+	says 0 "warning: 'local/n2' lacks writes" kv-serve --survivor --force -d local/n2
 	says 0 "warning: 'copy' was copied" kv-serve --survivor -d copy
 	run -0 kv-serve --survivor -d local/n3
 	refute_output --partial warning
 }
 
-@test "Raft: --survivor warns against the stale node, not the repaired one" {
+@test "Raft: --survivor refuses the stale node, not the repaired one" {
 	chooses_a_survivor raft
 }
 
-@test "masterless: --survivor warns against the stale node, not the repaired one" {
+@test "masterless: --survivor refuses the stale node, not the repaired one" {
 	chooses_a_survivor masterless
 }
 

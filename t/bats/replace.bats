@@ -187,7 +187,7 @@ n4_has_a_key() {
 	wait "$add"
 }
 
-@test "--survivor and --salvage warn about a node that was not synchronised yet" {
+@test "--survivor refuses, and --salvage warns about, a node that was not synchronised yet" {
 	begin_slowly 200000 --mode masterless
 	kv-cluster add -t 120 "$slow" 3>&- &
 	servers+=("$!")
@@ -195,7 +195,7 @@ n4_has_a_key() {
 	kill_node n4
 	run -0 kv-serve --salvage -d n4 --to copy
 	assert_output --partial "'n4' was still being synchronised"
-	run -0 kv-serve --survivor -d n4
+	run -1 kv-serve --survivor -d n4
 	assert_output --partial "'n4' was still being synchronised"
 	kill_node n1
 	run -0 kv-serve --survivor -d n1

@@ -199,7 +199,8 @@ two_founders_are_superseded() {
 	run -1 kv-serve --moved -d n1
 	run -0 kv-serve --last-write -d n1
 	assert_output --partial 'belongs to a second cluster'
-	kv-serve --survivor -d n1
+	run -1 kv-serve --survivor -d n1
+	kv-serve --survivor --force -d n1
 	for node in n2 n3; do cut_links n1 $node; done
 	found n1
 	run -0 kv-get -a "$(at n1)" -t 60 owner

@@ -230,14 +230,28 @@ finish_repair() {
 	done
 }
 
-is_reported() {
-	send_lines "$(kv_address "$1")" '{"op":"info"}' | jq -en 'input | .info.repair == null'
+id_of() {
+	send_lines "$(kv_address "$1")" '{"op":"info"}' | jq -ren 'input | .info.node_id'
 }
 
-@test "a repair that outlived its leader is reported, so the next one erases" {
+@test "a repair after an interrupted one has finished erases the node again" {
+	start_local_cluster
+	node=$(kv_follower)
+	kv-cluster down "$node" --pause
+	run ! kv-cluster repair -t 4 "$node"
+	kv-cluster up "$node"
+	is_voter() { ! kv-cluster status | grep learner; }
+	eventually is_voter
+	before=$(id_of "$node")
+	kv-cluster repair "$node"
+	[ "$(id_of "$node")" != "$before" ]
+}
+
+@test "a repair that outlives its leader erases the node" {
 	start_local_cluster --nodes 5
 	node=$(kv_follower)
 	lead=$(kv_leader)
+	before=$(id_of "$node")
 	kv-cluster down "$node" --pause
 	kv-cluster repair "$node" 3>&- &
 	repair=$!
@@ -246,7 +260,7 @@ is_reported() {
 	kv-cluster down "$lead"
 	kv-cluster up "$node"
 	reap "$repair"
-	eventually is_reported "$node" >/dev/null
+	[ "$(id_of "$node")" != "$before" ]
 	kv-cluster up "$lead"
 }
 
@@ -321,4 +335,15 @@ is_reported() {
 	run -0 sed -n '6,8p' watched
 	assert_line --index 0 --partial 'nodes up'
 	assert_line --index 1 --regexp '^NODE'
+}
+
+@test "an error has its cause, also through a follower" {
+	start_local_cluster
+	kv-set text x
+	for node in "$(kv_leader)" "$(kv_follower)"; do
+		send_lines "$(kv_address "$node")" '{"op":"add","key":"text","by":1}' \
+			'{"op":"set","key":"k","value":"","lock":"l","token":"1"}' \
+			'{"op":"scan","cursor":"bad"}' '{"op":"get"}' >replies
+		assert_equal "$(jq -r .cause replies | xargs)" 'not_integer lock_lost bad_cursor null'
+	done
 }

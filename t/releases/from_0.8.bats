@@ -31,6 +31,39 @@ setup() {
 	check_writes
 }
 
+# repair_mixed [OPTION...] - n1 runs this release, and each kind repairs the other.
+repair_mixed() {
+	local node
+
+	plan_cluster 3
+	start_node n1 "$@"
+	for node in n2 n3; do start_older $node "$@"; done
+	await_leader n1
+	kv-set key value
+	for node in n1 n2; do
+		[ $# -ne 0 ] || eventually kv-cluster transfer "n$((3 - ${node#n}))"
+		before=$(node_info $node node_id)
+		kv-cluster repair $node
+		[ "$(node_info $node node_id)" != "$before" ]
+		assert_equal "$(kv-get -d $node --stale-ok key 2>/dev/null)" value
+	done
+	eventually says 0 '3 of 3 nodes up' kv-cluster status
+	eventually says 0 '3 of 3 nodes up' "$OLDER/build/kv-cluster" status
+}
+
+says() {
+	run "${@:3}"
+	[[ $status = "$1" && $output = *"$2"* ]]
+}
+
+@test "nodes of a mixed Raft cluster repair each other" {
+	repair_mixed
+}
+
+@test "nodes of a mixed masterless cluster repair each other" {
+	repair_mixed --mode masterless
+}
+
 @test "programs of both releases share a directory" {
 	share_directory
 }

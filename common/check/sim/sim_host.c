@@ -7,6 +7,7 @@
  */
 #include "check/sim/sim_wrap.h"
 
+#include "base/clock.h"
 #include "peer/peer_secret.h"
 #include "script/watchdog.h"
 
@@ -26,6 +27,30 @@ WRAP(int, clock_gettime, clockid_t id, struct timespec *t)
 	t->tv_sec = (time_t)(us / 1000000);
 	t->tv_nsec = (long)(us % 1000000 * 1000);
 	return 0;
+}
+
+WRAP(void, clock_follow, int64_t origin_ms)
+{
+	if (sim_current != NULL)
+		sim_current->followed_ms = origin_ms;
+	else
+		__real_clock_follow(origin_ms);
+}
+
+uint64_t sim_server_ms(void *node)
+{
+	const struct sim_node *n = node;
+
+	if (n->followed_ms == 0)
+		return sim_wall_ms(node);
+	return clock_choose(sim_wall_ms(node),
+			    sim_node_ms(n) + (uint64_t)n->followed_ms);
+}
+
+WRAP(uint64_t, clock_wall_ms, void)
+{
+	return sim_current != NULL ? sim_server_ms(sim_current)
+				   : __real_clock_wall_ms();
 }
 
 WRAP(void, arc4random_buf, void *bytes, size_t n)

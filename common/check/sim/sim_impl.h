@@ -100,6 +100,7 @@ struct sim_node {
 	struct replica *replica; /* the one that requests go to */
 	uint64_t clock_us;	 /* its monotonic clock is this far ahead */
 	int64_t skew_ms;
+	int64_t followed_ms; /* see clock_follow() */
 	uint64_t wall_ms; /* the latest that its clock showed before it was set
 			   */
 	uint64_t slow_us; /* longer a flush takes */
@@ -201,6 +202,8 @@ uint64_t sim_node_us(const struct sim_node *n); /* its monotonic clock */
 uint64_t sim_node_ms(const struct sim_node *n);
 struct sim_node *sim_find(struct sim_net *net, const char *name);
 uint64_t sim_wall_ms(void *node);
+/* As clock_wall_ms() has it there. */
+uint64_t sim_server_ms(void *node);
 /* What happens becomes part of the trace's hash. */
 void sim_mark(struct sim_net *net, uint64_t a, uint64_t b);
 void sim_deliver_at(struct sim_socket *to, struct slice bytes, uint64_t at_us);

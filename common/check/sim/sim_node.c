@@ -42,7 +42,7 @@ static int open_server(struct sim_node *n)
 	uint64_t size = o->segment_size != 0 ? o->segment_size : SEGMENT_SIZE;
 	struct store_options store = {
 		.fs = simfs_fs(n->disk),
-		.now_ms = sim_wall_ms,
+		.now_ms = sim_server_ms,
 		.now_arg = n,
 		.segment_min = size,
 		.segment_max = size,
@@ -93,6 +93,7 @@ int sim_start(struct sim_net *net, unsigned node)
 	assert(!n->up);
 	sim_enter(n);
 	n->clock_us = (uint64_t)1000000 * node;
+	n->followed_ms = 0;
 	if (net->options.ballast)
 		simfs_share(n->disk);
 	r = open_server(n);

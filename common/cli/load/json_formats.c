@@ -333,6 +333,8 @@ static int next_json(struct source *s, void *state, struct change *out)
 	s->has_rows = d->key != NULL;
 	r = d->key != NULL ? parse_row(s, d, text, out)
 			   : json_import_record(&s->arena, text, now_ms, out);
+	if (r == KV_EDATA && d->key == NULL && err_cause() == CAUSE_NONE)
+		return err_because(CAUSE_NOT_RECORD, blame(s, text, r));
 	r = blame(s, text, r);
 	if (r == 0)
 		r = check_expiry(s, out->expires_ms, now_ms);

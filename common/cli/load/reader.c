@@ -228,9 +228,7 @@ static int add_hint(const struct reader *r, int code)
 		return code;
 	guess = guess_format(text_start(&r->source.in));
 	if (guess == INPUT_JSON && r->format == INPUT_JSON &&
-	    r->source.options->key_column == NULL &&
-	    strstr(text, "not valid JSON") == NULL &&
-	    strstr(text, ": element ") == NULL)
+	    err_cause() == CAUSE_NOT_RECORD)
 		return err_set(code,
 			       "%s; for other objects, name the key's member "
 			       "with --key",

@@ -400,6 +400,7 @@ static void see_held(struct contenders *c, struct slice name,
 	if (lease == NULL || lease->granted >= e->system.stamp)
 		return;
 	lease->granted = e->system.stamp;
+	lease->renewed = e->system.ttl_ms != 0;
 	if (!has_holder)
 		left_ms = lock_wait_left_ms(&facts, clock_wall_ms());
 	else if (e->system.ttl_ms != 0)
@@ -473,8 +474,9 @@ static void expire(struct contenders *c, struct lease *lease, uint64_t now_ms)
 		.op = OP_UNLOCK, .changes = &change, .nchanges = 1};
 	struct bid *b;
 
-	req.job =
-		(struct job_options){.end = JOB_DIED, .stamp = lease->granted};
+	req.job = (struct job_options){.end = JOB_DIED,
+				       .unconfirmed = !lease->renewed,
+				       .stamp = lease->granted};
 	b = bid_new(c, &req, on_expired, c);
 	if (!lease_schedule(&c->leases, lease, now_ms + EXPIRE_AGAIN_MS))
 		lease_drop(&c->leases, lease);

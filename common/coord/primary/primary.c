@@ -552,7 +552,7 @@ static void tick(struct replica *r, uint64_t now_ms)
 	primary_fetch_retry(p);
 	primary_heal(p);
 	primary_ask_repair(p);
-	primary_clock_ask(p);
+	primary_mind_clocks(p);
 	primary_probe_peers(p);
 	primary_report_health(p);
 	primary_mind_locks(p);
@@ -612,6 +612,7 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
 		[FRAME_PIECE] = primary_take_piece,
 		[FRAME_PIECE_ACK] = primary_take_piece_ack,
 		[FRAME_PROTOCOL] = primary_take_protocol,
+		[FRAME_SURVIVOR] = primary_take_survivor,
 	};
 	struct primary *p = (struct primary *)r;
 	struct frame f;

@@ -62,6 +62,8 @@
 
 #include "coord/replica.h"
 #include "fs/fs.h"
+#include "peer/health_state.h"
+#include "peer/last_write.h"
 
 struct primary;
 
@@ -98,7 +100,7 @@ struct primary_options {
 	/* Begins or goes on to empty it. True: that is done, and on disk. */
 	bool (*empty)(void *arg);
 	/* The state to report to the members (coord/health.h). */
-	const char *(*health)(void *arg);
+	enum health_state (*health)(void *arg);
 	void *arg; /* of these callbacks */
 };
 
@@ -143,10 +145,9 @@ int primary_survived(const char *dir, struct fs *fs);
  * False also if that cannot be read. */
 bool primary_was_unsynced(const char *dir, struct fs *fs);
 
-/* "term 2 entry 57" or "version 4098", of the store with a node's keys. These
- * sort by recency, with strverscmp(). */
-void primary_describe_write(const struct store *s, bool masterless,
-			    uint64_t entry, struct buf *out);
+/* Of the store with a node's keys, whose log ends with that entry. */
+struct last_write primary_write_at(const struct store *s, bool masterless,
+				   uint64_t entry);
 
 /* ---- questions ---- */
 
@@ -194,8 +195,8 @@ void primary_save_commit(struct primary *p, uint64_t index);
 void primary_note_gone(struct primary *p, uint64_t now_ms, uint64_t id);
 bool primary_is_removed(const struct primary *p);
 
-/* What info has as its state: "ok", or what keeps it from taking part fully. */
-const char *primary_state_text(const struct primary *p);
+/* HEALTH_OK, or what keeps it from taking part fully. */
+enum health_state primary_health(const struct primary *p);
 /* Adds member_states, cluster_size, failures_tolerated and a few more. */
 struct info_lines;
 void primary_add_health(struct primary *p, struct info_lines *l);

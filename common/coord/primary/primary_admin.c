@@ -6,10 +6,9 @@
  * of leaders in between leaves nothing half done. The command only waits for
  * that, in admin.joins, where it holds up no other.
  *
- * A client may give up that wait, and repeat the command at another leader. So
- * the log records the new ID of an erased node. A repair has a second record,
- * which is deleted when its client gets the reply; until then, repeating the
- * command resumes it.
+ * A client may give up that wait, and repeat the command at another leader. The
+ * repair of a learner resumes its copy. That of a voter always erases it: it
+ * may have damage that nobody has noticed.
  */
 #include "coord/primary/primary_impl.h"
 
@@ -39,16 +38,17 @@
 /* How often the leader looks whether a learner can be promoted. */
 #define PROMOTE_MS 50u
 
-/* System keys; the node's name follows. */
+/* A system key with the new ID of an erased node, whose name follows. */
 #define ERASED_KEY KEY_SYSTEM_PREFIX "erased:"
-#define REPAIRED_KEY KEY_SYSTEM_PREFIX "repaired:"
-#define RECORD_KEY_MAX (sizeof(REPAIRED_KEY) + MEMBER_NAME_MAX)
+#define ERASED_KEY_MAX (sizeof(ERASED_KEY) + MEMBER_NAME_MAX)
 
 static void answer(struct primary *p, struct admin_command *c, int code,
 		   const char *message)
 {
-	struct reply reply = {
-		.op = OP_CLUSTER, .code = code, .message = message};
+	struct reply reply = {.op = OP_CLUSTER,
+			      .code = code,
+			      .message = message,
+			      .cause = c->cause};
 
 	c->phase = ADMIN_IDLE;
 	if (c != &p->admin.command)
@@ -71,46 +71,32 @@ __attribute__((format(printf, 3, 4))) static void fail(struct primary *p,
 	answer(p, &p->admin.command, code, text);
 }
 
-/* ---- records of commands ---- */
+/* ---- erased nodes ---- */
 
-static struct slice record_key(char key[RECORD_KEY_MAX], const char *prefix,
-			       const struct member *m)
+static struct slice erased_key(char key[ERASED_KEY_MAX], const struct member *m)
 {
-	snprintf(key, RECORD_KEY_MAX, "%s%s", prefix, m->name);
+	snprintf(key, ERASED_KEY_MAX, ERASED_KEY "%s", m->name);
 	return slice_str(key);
 }
 
 /* Best effort. */
-static void write_record(struct primary *p, const char *prefix,
-			 const struct member *m, enum change_kind kind)
+static void record_erasure(struct primary *p, const struct member *m)
 {
-	char key[RECORD_KEY_MAX], id[8];
-	const struct change c = {
-		.kind = kind,
-		.key = record_key(key, prefix, m),
-		.value = slice_of(id, kind == CHANGE_SET ? sizeof(id) : 0),
-	};
+	char key[ERASED_KEY_MAX], id[8];
+	const struct change c = {.key = erased_key(key, m),
+				 .value = slice_of(id, sizeof(id))};
 
 	put_le64(id, m->id);
 	(void)store_log_propose(p->store, &c, 1);
 }
 
-static bool has_record(struct primary *p, const char *prefix,
-		       const struct member *m)
+static bool was_erased(struct primary *p, const struct member *m)
 {
-	char key[RECORD_KEY_MAX];
+	char key[ERASED_KEY_MAX];
 	struct slice id;
 
-	return store_system_get(p->store, record_key(key, prefix, m), &id) ==
-		       0 &&
+	return store_system_get(p->store, erased_key(key, m), &id) == 0 &&
 	       id.len == 8 && get_le64(id.data) == m->id;
-}
-
-bool primary_repair_is_unreported(struct primary *p)
-{
-	const struct member *m = members_find(primary_members(p), p->state.id);
-
-	return m != NULL && m->voter && has_record(p, REPAIRED_KEY, m);
 }
 
 /* ---- changes of the members ---- */
@@ -196,7 +182,7 @@ int primary_replace(struct primary *p, struct member *m, uint64_t dir_id)
 	r = primary_propose_members(p, &list, &next);
 	if (r != 0)
 		return r;
-	write_record(p, ERASED_KEY, &new, CHANGE_SET);
+	record_erasure(p, &new);
 	p->admin.named++;
 	*m = new;
 	return 0;
@@ -261,8 +247,11 @@ void primary_promote(struct primary *p)
 	    primary_is_busy(p))
 		return;
 	p->admin.promote_ms = p->now + PROMOTE_MS;
-	for (unsigned i = 0; i < list->n; i++)
+	for (unsigned i = 0; i < list->n; i++) {
 		tell_forgetful(p, &list->list[i]);
+		if (!list->list[i].voter)
+			primary_send_survivor(p, &list->list[i]);
+	}
 	for (unsigned i = 0; i < list->n; i++)
 		if (!list->list[i].voter && promote(p, &list->list[i]))
 			break;
@@ -292,7 +281,7 @@ static bool keeps_majority(struct primary *p, unsigned voters, unsigned copies)
 	for (const struct member *m = list->list; m < list->list + list->n; m++)
 		if (!m->voter) {
 			learner = m;
-			n += has_record(p, ERASED_KEY, m);
+			n += was_erased(p, m);
 		}
 	if (learner == NULL || copies > n / 2)
 		return true;
@@ -331,6 +320,7 @@ static bool others_can_do_without(struct primary *p, const struct member *m)
 	}
 	if (there > voters / 2)
 		return keeps_majority(p, voters, there);
+	p->admin.command.cause = CAUSE_NODES_DOWN;
 	fail(p, KV_ECONDITION,
 	     "'%s' cannot be %s now: %u of the other nodes are reachable and "
 	     "%u are needed; bring the others back first",
@@ -411,18 +401,6 @@ static void begin_join(struct primary *p)
 	p->admin.command.phase = ADMIN_IDLE;
 }
 
-static void report_join(struct primary *p, struct admin_command *c,
-			const struct member *m)
-{
-	if (c->kind == CLUSTER_REPAIR &&
-	    (c->presence == NULL || *c->presence == CLIENT_CONNECTED)) {
-		if (primary_is_busy(p) || admin_hands_over(&p->admin))
-			return;
-		write_record(p, REPAIRED_KEY, m, CHANGE_DELETE);
-	}
-	answer(p, c, 0, NULL);
-}
-
 static void step_join(struct primary *p, struct admin_command *c)
 {
 	const struct member *m =
@@ -432,10 +410,16 @@ static void step_join(struct primary *p, struct admin_command *c)
 
 	assert(m != NULL); /* see cancel_join() */
 	if (m->voter && primary_list_is_committed(p))
-		report_join(p, c, m);
+		answer(p, c, 0, NULL);
 	else if (c->resumes && !m->voter && primary_needs_repair(p, m))
 		r = err_set(KV_EUNAVAILABLE,
 			    "'%s' has lost its data again: repeat the repair",
+			    m->name);
+	else if (primary_member_health(p, m) == HEALTH_NEWER)
+		r = err_set(KV_ETIMEOUT,
+			    "'%s' has writes that the survivor lacks, and was "
+			    "not erased: restart it with an empty directory, "
+			    "or remove it",
 			    m->name);
 	else if (snapshots_out_lack(&p->snapshots, m->id) &&
 		 primary_lacks_values(p) && primary_heals_in_vain(p))
@@ -478,8 +462,7 @@ static void step_repair(struct primary *p)
 	int r;
 
 	assert(m != NULL); /* see admin_takes_out() */
-	if ((!m->voter || has_record(p, REPAIRED_KEY, m)) &&
-	    !primary_needs_repair(p, m)) {
+	if (!m->voter && !primary_needs_repair(p, m)) {
 		c->resumes = true;
 		begin_join(p);
 		return;
@@ -487,13 +470,11 @@ static void step_repair(struct primary *p)
 	if (!others_can_do_without(p, m))
 		return;
 	r = primary_replace(p, &c->member, 0);
-	if (r == 0) {
-		write_record(p, REPAIRED_KEY, &c->member, CHANGE_SET);
+	if (r == 0)
 		begin_join(p);
-	} else if (r != KV_EUNAVAILABLE) {
+	else if (r != KV_EUNAVAILABLE)
 		fail(p, r, "'%s' cannot be repaired: %s", c->member.name,
 		     err_text());
-	}
 }
 
 /* What was carried out is to be answered first: the next leader could not say
@@ -766,8 +747,8 @@ static int step_aside(struct primary *p, const struct admin_command *c)
 			       "'%s' is the leader; transfer leadership first",
 			       self->name);
 	if (heir == NULL)
-		return err_set(
-			KV_ECONDITION,
+		return err_cause_set(
+			CAUSE_NODES_DOWN, KV_ECONDITION,
 			"'%s' cannot be taken out now: no other node can take "
 			"over the member list; bring the others back first",
 			self->name);
@@ -798,16 +779,6 @@ static void cancel_join(struct primary *p, const struct admin_command *next)
 			  why);
 }
 
-static void acknowledge_repair(struct primary *p, const struct request *req,
-			       const struct member *m)
-{
-	if (req->order.kind == CLUSTER_UPDATE &&
-	    slice_eq(req->order.address, slice_str(CLUSTER_REPAIRED)) &&
-	    members_find_name(primary_members(p), m->name) != NULL &&
-	    !primary_is_busy(p))
-		write_record(p, REPAIRED_KEY, m, CHANGE_DELETE);
-}
-
 void primary_admin(struct primary *p, const struct request *req,
 		   coord_reply_fn *fn, void *arg)
 {
@@ -816,7 +787,6 @@ void primary_admin(struct primary *p, const struct request *req,
 		.kind = req->order.kind,
 		.begun_ms = p->now,
 		.deadline_ms = p->now + STEP_MS,
-		.presence = req->source.presence,
 		.fn = fn,
 		.arg = arg,
 	};
@@ -834,8 +804,11 @@ void primary_admin(struct primary *p, const struct request *req,
 	    (command.kind == CLUSTER_REMOVE || command.kind == CLUSTER_REPAIR))
 		r = step_aside(p, &command);
 	if (r != 0) {
-		acknowledge_repair(p, req, &command.member);
-		request_refuse(req, fn, arg, r, "%s", err_text());
+		fn(arg, req,
+		   &(struct reply){.op = OP_CLUSTER,
+				   .code = r,
+				   .message = err_text(),
+				   .cause = err_cause()});
 		return;
 	}
 	cancel_join(p, &command);

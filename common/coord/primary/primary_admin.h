@@ -22,7 +22,7 @@ struct admin_command {
 	struct member member;
 	uint64_t begun_ms, deadline_ms;
 	uint64_t match, moved_ms; /* of an heir; when that last grew */
-	const _Atomic(enum presence) *presence; /* of its client; or NULL */
+	enum cause cause;	  /* of its refusal */
 	coord_reply_fn *fn;
 	void *arg;
 };
@@ -68,9 +68,6 @@ static inline bool admin_takes_out(const struct admin *a, uint64_t id)
 	       (a->command.kind == CLUSTER_REMOVE ||
 		a->command.kind == CLUSTER_REPAIR);
 }
-
-/* Of this node: it has finished, and the next command only says so. */
-bool primary_repair_is_unreported(struct primary *p);
 
 /* See replica_resign(). */
 void primary_resign(struct replica *r);

@@ -1,35 +1,167 @@
 /*
- * primary_clock.c - how far this node's clock is from the leader's, which
- * decides when keys expire.
- *
- * The answer was right at some moment between question and answer; so half of
- * that time may be the network's fault, and is not held against anybody.
+ * primary_clock.c - see primary_clock.h.
  */
 #include "coord/primary/primary_impl.h"
 
-#define TROUBLE_MS 1000
-/* A clock that is set while the cluster runs is noticed within this time. */
-#define EVERY_MS 10000u
-/* No answer by then: the question is asked again. */
-#define AGAIN_MS 1000u
+#include "base/clock.h"
 
-void primary_clock_ask(struct primary *p)
+#include <assert.h>
+#include <bsd/string.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define EVERY_MS 2000u
+/* A question without an answer is repeated after this time. */
+#define AGAIN_MS 10000u
+
+/* An answer repeats only the question's time, so that names the peer too. */
+#define SLOT_BITS 8
+
+static int64_t own_origin(const struct primary *p)
 {
+	return (int64_t)(p->events.wall_ms(p->events.arg) - p->now);
+}
+
+static struct peer_clock *find(struct primary *p, const char *name)
+{
+	for (unsigned i = 0; i < MEMBERS_MAX; i++)
+		if (strcmp(p->clocks.peers[i].name, name) == 0)
+			return &p->clocks.peers[i];
+	return NULL;
+}
+
+/* A new peer takes the place of one that is none any more. */
+static struct peer_clock *clock_of(struct primary *p, const struct member *m)
+{
+	struct peer_clock *c = find(p, m->name);
+
+	for (unsigned i = 0; c == NULL && i < MEMBERS_MAX; i++) {
+		if (members_find_name(primary_peers(p),
+				      p->clocks.peers[i].name) != NULL)
+			continue;
+		c = &p->clocks.peers[i];
+		*c = (struct peer_clock){0};
+		strlcpy(c->name, m->name, sizeof(c->name));
+	}
+	assert(c != NULL);
+	return c;
+}
+
+static void ask(struct primary *p, const struct member *m, struct peer_clock *c)
+{
+	uint64_t slot = (uint64_t)(c - p->clocks.peers);
 	const struct frame question = {
 		.kind = FRAME_CLOCK,
-		.clock = {p->state.id, p->now},
+		.clock = {p->state.id, p->now << SLOT_BITS | slot},
 	};
 
-	if (p->clock.leader != p->core.leader) {
-		p->clock.leader = p->core.leader;
-		p->clock.known = false;
-		p->clock.ask_ms = p->now;
-	}
-	if (p->core.leads || p->core.leader == 0 || p->now < p->clock.ask_ms)
+	if (p->state.id == 0 || !primary_send(p, m->id, &question))
 		return;
-	p->clock.asked_ms = p->now;
-	p->clock.ask_ms = p->now + AGAIN_MS;
-	(void)primary_send(p, p->core.leader, &question);
+	c->asked_ms = p->now;
+	c->ask_ms = p->now + (c->is_known ? AGAIN_MS : EVERY_MS);
+}
+
+static int latest_first(const void *a, const void *b)
+{
+	int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+
+	return (x < y) - (x > y);
+}
+
+/* A clock that is behind the last entry is wrong, unless a majority is. */
+static int64_t break_tie(struct primary *p, const int64_t *origins, unsigned n,
+			 unsigned majority)
+{
+	int64_t least = (int64_t)(store_log_last_time(p->store) * 1000) -
+			(int64_t)p->now - CLOCK_TOLERANCE_MS;
+	unsigned plausible = 0;
+
+	while (plausible < n && origins[plausible] >= least)
+		plausible++;
+	return plausible != 0 && n - plausible < majority
+		       ? origins[MIN(plausible, majority) - 1]
+		       : origins[majority - 1];
+}
+
+/* 0 if the node has no peers, or knows too few clocks. */
+static int64_t majority_origin(struct primary *p)
+{
+	const struct members *list = primary_members(p);
+	unsigned voters = 0, n = 0, majority;
+	int64_t origins[MEMBERS_MAX];
+
+	for (const struct member *m = list->list; m < list->list + list->n;
+	     m++) {
+		const struct peer_clock *c = find(p, m->name);
+
+		voters += m->voter;
+		if (m->voter && strcmp(m->name, p->options.node) == 0)
+			origins[n++] = p->clocks.own_origin_ms;
+		else if (m->voter && c != NULL && c->is_known)
+			origins[n++] = c->origin_ms;
+	}
+	majority = (voters / 2) + 1;
+	if (list->n < 2 || n < majority)
+		return 0;
+	qsort(origins, n, sizeof(*origins), latest_first);
+	if (p->store == NULL ||
+	    origins[0] - origins[majority - 1] <= CLOCK_TOLERANCE_MS)
+		return origins[majority - 1];
+	return break_tie(p, origins, n, majority);
+}
+
+static void follow_majority(struct primary *p)
+{
+	int64_t origin = majority_origin(p);
+	int64_t ahead = origin != 0 ? p->clocks.own_origin_ms - origin : 0;
+	bool is_wrong = llabs(ahead) > CLOCK_TOLERANCE_MS;
+
+	if (p->events.follow_clock != NULL)
+		p->events.follow_clock(origin);
+	if (is_wrong && !p->clocks.is_wrong)
+		primary_say(p,
+			    "this node's clock is %.1f s %s the time of the "
+			    "majority; synchronise the clocks",
+			    (double)llabs(ahead) / 1000,
+			    ahead < 0 ? "behind" : "ahead of");
+	p->clocks.is_wrong = is_wrong;
+}
+
+void primary_mind_clocks(struct primary *p)
+{
+	const struct members *peers = primary_peers(p);
+	int64_t origin;
+	bool has_stepped;
+
+	if (p->now < p->clocks.due_ms && p->now >= p->clocks.eager_ms)
+		return;
+	p->clocks.due_ms = p->now + PRIMARY_RETRY_MS;
+	origin = own_origin(p);
+	/* The others may have stepped with it, as after a suspension. */
+	has_stepped =
+		llabs(origin - p->clocks.own_origin_ms) > CLOCK_TOLERANCE_MS;
+	p->clocks.own_origin_ms = origin;
+	for (unsigned i = 0; i < peers->n; i++) {
+		const struct member *m = &peers->list[i];
+		struct peer_clock *c;
+
+		if (strcmp(m->name, p->options.node) == 0)
+			continue;
+		c = clock_of(p, m);
+		if (has_stepped || p->now >= c->ask_ms)
+			ask(p, m, c);
+	}
+	if (peers->n < 2)
+		follow_majority(p);
+}
+
+void primary_clock_met(struct primary *p, const char *name)
+{
+	struct peer_clock *c = find(p, name);
+
+	if (c != NULL)
+		c->ask_ms = 0;
+	p->clocks.eager_ms = p->now + EVERY_MS; /* its link is not up yet */
 }
 
 void primary_clock_answer(struct primary *p, const struct frame *question)
@@ -43,39 +175,53 @@ void primary_clock_answer(struct primary *p, const struct frame *question)
 	(void)primary_send(p, question->clock.node, &answer);
 }
 
-static void say_so(struct primary *p)
+void primary_clock_told(struct primary *p, const struct frame *answer)
+{
+	uint64_t slot = answer->time.asked_ms & ((1u << SLOT_BITS) - 1);
+	uint64_t asked_ms = answer->time.asked_ms >> SLOT_BITS;
+	struct peer_clock *c = &p->clocks.peers[slot % MEMBERS_MAX];
+	int64_t doubt = (int64_t)(p->now - asked_ms + 1) / 2;
+	int64_t origin = (int64_t)(answer->time.wall_ms - p->now) + doubt;
+
+	if (asked_ms > c->asked_ms || (c->is_known && asked_ms != c->asked_ms))
+		return;
+	c->ask_ms = p->now + EVERY_MS;
+	/* A slow answer says little: what it cannot rule out stays. */
+	if (!c->is_known)
+		c->origin_ms = p->clocks.own_origin_ms;
+	if (llabs(c->origin_ms - origin) > doubt)
+		c->origin_ms = origin;
+	c->doubt_ms = doubt;
+	c->is_known = true;
+	follow_majority(p);
+}
+
+bool primary_awaits_clock(struct primary *p, const struct raft_message *m)
+{
+	const struct member *from = members_find(primary_peers(p), m->from);
+	struct peer_clock *c;
+
+	if (m->kind != RAFT_VOTE_REPLY && m->kind != RAFT_PREVOTE_REPLY)
+		return false;
+	if (p->events.follow_clock == NULL || from == NULL)
+		return false;
+	c = clock_of(p, from);
+	if (!c->is_known)
+		ask(p, from, c);
+	return !c->is_known && m->kind == RAFT_VOTE_REPLY && !m->refused;
+}
+
+bool primary_clock_ahead(struct primary *p, int64_t *ms)
 {
 	const struct member *leader =
 		members_find(primary_peers(p), p->core.leader);
-	int64_t ahead = p->clock.ahead_ms;
-	bool trouble = ahead > TROUBLE_MS || ahead < -TROUBLE_MS;
+	const struct peer_clock *c =
+		leader != NULL ? find(p, leader->name) : NULL;
+	int64_t ahead;
 
-	if (trouble && !p->clock.told)
-		primary_say(p,
-			    "this node's clock is %.1f s %s that of the "
-			    "leader, '%s': if this node becomes leader, keys "
-			    "with a TTL will expire %s; synchronise the clocks",
-			    (double)(ahead < 0 ? -ahead : ahead) / 1000,
-			    ahead < 0 ? "behind" : "ahead of",
-			    leader != NULL ? leader->name : "?",
-			    ahead < 0 ? "late" : "early");
-	p->clock.told = trouble;
-}
-
-void primary_clock_told(struct primary *p, const struct frame *answer)
-{
-	int64_t ahead, doubt;
-
-	if (p->core.leads || answer->time.asked_ms != p->clock.asked_ms)
-		return;
-	doubt = (int64_t)(p->now - p->clock.asked_ms) / 2;
-	ahead = (int64_t)(p->events.wall_ms(p->events.arg) -
-			  answer->time.wall_ms) -
-		doubt;
-	p->clock.ahead_ms = ahead > doubt    ? ahead - doubt
-			    : ahead < -doubt ? ahead + doubt
-					     : 0;
-	p->clock.known = true;
-	p->clock.ask_ms = p->now + EVERY_MS;
-	say_so(p);
+	if (p->core.leads || c == NULL || !c->is_known)
+		return false;
+	ahead = p->clocks.own_origin_ms - c->origin_ms;
+	*ms = ahead - MAX(MIN(ahead, c->doubt_ms + 1), -c->doubt_ms - 1);
+	return true;
 }

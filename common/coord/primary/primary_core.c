@@ -474,7 +474,7 @@ void primary_receive_message(struct primary *p, struct slice frame)
 	if (m->count != 0 && has_to_unwind(p))
 		messages_drop_entries(&p->messages);
 	primary_remember(p, m);
-	if (asks_too_much(p, m))
+	if (asks_too_much(p, m) || primary_awaits_clock(p, m))
 		return;
 	primary_note_sender(p, m->from);
 	/* It may end this node's leadership: until now it led. */

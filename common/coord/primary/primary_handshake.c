@@ -180,6 +180,7 @@ static void note_handshake(struct primary *p, const struct peer_hello *hello)
 	if (p->members.nknown == 0)
 		primary_update_peers(p);
 	primary_hurry_search(p, hello->name);
+	primary_clock_met(p, hello->name);
 }
 
 bool primary_is_new(const struct primary *p)
@@ -404,6 +405,7 @@ static void become(struct primary *p, uint64_t id)
 	primary_say(p, "this node was added as a new member: erasing its store "
 		       "and starting afresh");
 	primary_retire(p, false, NULL);
+	p->members.has_newer_writes = false;
 	p->state = (struct primary_state){
 		.cluster_id = p->state.cluster_id,
 		.founding = p->state.founding,
@@ -429,6 +431,8 @@ static void be_what_was_lost(struct primary *p, uint64_t id)
  * something under that id: it was this node, before its disk went back. */
 static void be_another(struct primary *p, const struct raft_message *m)
 {
+	if (m->learner && !primary_may_be_erased(p, m))
+		return;
 	if (m->learner)
 		become(p, m->to);
 	else if (p->state.loss == 0 && store_appended(p->store) != 0)

@@ -11,10 +11,12 @@
  *	primary_members.h	who takes part, by name; who may vote
  *	primary_handshake.h	who was met, and what was promised
  *	primary_founding.c	two foundings of one cluster
+ *	primary_survivor.c	what a cluster of one survivor lacks
  *	primary_requests.h	requests: carried out here, elsewhere, or later
  *	primary_snapshot.h	snapshots, in and out
  *	primary_admin.h		admin commands, and what a leader does by itself
  *	primary_heal.h		damage on the disk
+ *	primary_clock.h		the time of the majority
  *
  * primary.c has the life of a node and the events that come in, and leads
  * from what is on disk to a core that runs.
@@ -32,6 +34,7 @@
 #include "coord/health.h"
 #include "coord/locks.h"
 #include "coord/primary/primary_admin.h"
+#include "coord/primary/primary_clock.h"
 #include "coord/primary/primary_core.h"
 #include "coord/primary/primary_handshake.h"
 #include "coord/primary/primary_heal.h"
@@ -44,15 +47,6 @@
 
 /* How often what may have failed for lack of a link is tried again. */
 #define PRIMARY_RETRY_MS 50u
-
-/* This node's clock and the leader's. */
-struct clock {
-	uint64_t leader;	   /* who is asked */
-	uint64_t asked_ms, ask_ms; /* when last, and when next */
-	bool known;
-	int64_t ahead_ms; /* at least so much; negative: behind */
-	bool told;	  /* the log says that they differ */
-};
 
 enum primary_phase {
 	PRIMARY_ACTIVE,
@@ -122,7 +116,7 @@ struct primary {
 				    * they do */
 	} room;
 	struct primary_disk disk;
-	struct clock clock;
+	struct peer_clocks clocks;
 	struct health_reports health;
 	struct locks locks;  /* of a leader, */
 	uint64_t locks_term; /* in that term; 0: none */
@@ -205,11 +199,18 @@ void primary_mind_disk(struct primary *p);
  * nothing unless the disk is stalled. */
 void primary_suspend(struct primary *p);
 
-/* ---- primary_clock.c ---- */
+/* ---- primary_survivor.c ---- */
 
-void primary_clock_ask(struct primary *p); /* if it is time to */
-void primary_clock_answer(struct primary *p, const struct frame *question);
-void primary_clock_told(struct primary *p, const struct frame *answer);
+/* Without the entries that begin terms. */
+struct last_write primary_last_write(const struct primary *p);
+/* As SURVIVOR_KEY has it; zeros if there is none. */
+struct last_write primary_survivor(const struct primary *p);
+/* For a survivor that begins to lead: logs SURVIVOR_KEY. */
+int primary_record_survival(struct primary *p);
+void primary_send_survivor(struct primary *p, const struct member *learner);
+void primary_take_survivor(struct primary *p, const struct frame *f);
+/* Whether the node may erase its store, as that leader's message asks. */
+bool primary_may_be_erased(struct primary *p, const struct raft_message *m);
 
 /* ---- primary_info.c ---- */
 
@@ -220,11 +221,11 @@ void primary_report_health(struct primary *p); /* if it is time to */
 void primary_take_health(struct primary *p, const struct frame *f);
 /* It was met with another directory than the one it is a member with. */
 bool primary_has_lost(struct primary *p, uint64_t id);
-/* That, or it reports loss or damage under its current ID. A voter without a
- * report may have either. */
+/* That, or it reports loss or damage under its current ID. */
 bool primary_needs_repair(struct primary *p, const struct member *m);
-/* "lost its data: to be repaired" */
-const char *primary_loss_text(enum primary_loss loss);
+enum health_state primary_member_health(struct primary *p,
+					const struct member *m);
+enum health_state primary_loss_state(enum primary_loss loss);
 uint64_t primary_lag(const struct primary *p);
 uint64_t primary_lag_ms(const struct primary *p);
 

@@ -23,18 +23,17 @@ uint64_t primary_lag_ms(const struct primary *p)
 	return p->core.heard_ms != 0 ? p->now - p->core.heard_ms : UINT64_MAX;
 }
 
-const char *primary_loss_text(enum primary_loss loss)
+enum health_state primary_loss_state(enum primary_loss loss)
 {
-	static const char *const texts[] = {
-		[PRIMARY_SOUND] = "ok",
-		[PRIMARY_LOST] = "lost its data: to be repaired",
-		[PRIMARY_COPIED] = "was copied or restored: to be repaired",
-		[PRIMARY_FORGOT] =
-			"went back to an older state: to be repaired",
-		[PRIMARY_DAMAGED] = "has damaged data: to be filled anew",
+	static const enum health_state states[] = {
+		[PRIMARY_SOUND] = HEALTH_OK,
+		[PRIMARY_LOST] = HEALTH_LOST,
+		[PRIMARY_COPIED] = HEALTH_COPIED,
+		[PRIMARY_FORGOT] = HEALTH_ROLLED_BACK,
+		[PRIMARY_DAMAGED] = HEALTH_DAMAGED,
 	};
 
-	return texts[loss];
+	return states[loss];
 }
 
 /* An erased node has a later ID, and no member list that has it yet. */
@@ -48,51 +47,50 @@ static bool is_learner(const struct primary *p)
 				      !p->members.removed;
 }
 
-const char *primary_state_text(const struct primary *p)
+enum health_state primary_health(const struct primary *p)
 {
 	const char *why;
 	bool for_good;
 
 	if (p->phase == PRIMARY_DEAD)
-		return "failed";
+		return HEALTH_FAILED;
 	if (p->phase == PRIMARY_SILENT)
-		return "silent: cannot write what it promises";
+		return HEALTH_SILENT;
 	if (p->store_failed)
-		return "store failed";
+		return HEALTH_STORE_FAILED;
 	if (p->phase == PRIMARY_SWAPPING || p->state.emptying)
-		return "replacing its store";
+		return HEALTH_REPLACING;
 	if (primary_is_contested(p))
-		return p->rivalry.elder[0] != '\0'
-			       ? "in the second of two clusters: to be "
-				 "remounted"
-			       : "claimed by two clusters: see its log";
+		return p->rivalry.elder[0] != '\0' ? HEALTH_SUPERSEDED
+						   : HEALTH_CONTESTED;
+	if (p->members.has_newer_writes)
+		return HEALTH_NEWER;
 	if (p->members.removed)
-		return "removed";
+		return HEALTH_REMOVED;
 	if (p->state.loss != 0)
-		return primary_loss_text(p->state.loss);
+		return primary_loss_state(p->state.loss);
 	if (p->disk.state == DISK_SUSPENDED)
-		return "disk stalled";
+		return HEALTH_STALLED;
 	if (p->members.nknown == 0 && !is_learner(p))
-		return "waiting to be added";
+		return HEALTH_UNADDED;
 	if (p->fetch.phase != FETCH_NONE)
-		return "fetching a snapshot";
+		return HEALTH_FETCHING;
 	if (primary_lacks_entries(p) ||
 	    (store_log_damaged(p->store) != 0 && primary_heals_in_vain(p)))
-		return "damaged: lacks entries that no node it reaches has";
+		return HEALTH_LACKS_ENTRIES;
 	if (primary_lacks_values(p) && primary_heals_in_vain(p))
-		return "damaged: lacks values that no node it reaches has";
+		return HEALTH_LACKS_VALUES;
 	if (primary_is_crippled(p))
-		return "damaged: to be filled anew";
+		return HEALTH_CRIPPLED;
 	if (!primary_may_stand(p) && !is_learner(p))
-		return "waiting for the other members";
+		return HEALTH_WAITING;
 	if (p->core.conflict_term != 0 && p->core.conflict_term == p->core.term)
-		return p->core.leads ? "lacks what is committed: see its log"
-				     : "has more than its leader: see its log";
+		return p->core.leads ? HEALTH_LACKS_COMMITTED : HEALTH_AHEAD;
 	if (store_is_full(p->store, &why))
-		return "no room on its disk";
+		return HEALTH_FULL;
 	if (store_may_not_open(p->store, &for_good))
-		return "damaged: replacing files";
-	return primary_is_voter(p) ? "ok" : "learning";
+		return HEALTH_REWRITING;
+	return primary_is_voter(p) ? HEALTH_OK : HEALTH_LEARNING;
 }
 
 static const char *role_text(const struct primary *p)
@@ -164,17 +162,17 @@ static bool add_matches(struct primary *p, struct info_lines *l)
 
 /* ---- the health of the members ---- */
 
-static const char *own_health(const struct primary *p)
+static enum health_state own_health(const struct primary *p)
 {
-	const char *state;
+	enum health_state state;
 
 	if (p->options.health != NULL)
 		return p->options.health(p->options.arg);
-	state = primary_state_text(p);
-	if (strcmp(state, "ok") != 0)
+	state = primary_health(p);
+	if (state != HEALTH_OK)
 		return state;
 	if (primary_is_stalled(p))
-		return "disk stalled";
+		return HEALTH_STALLED;
 	return p->core.leads || p->core.leader != 0 ? state : HEALTH_NO_QUORUM;
 }
 
@@ -185,8 +183,9 @@ void primary_report_health(struct primary *p)
 	const struct members *peers = primary_peers(p);
 	struct health_reports *h = &p->health;
 	bool due = p->now >= h->due_ms;
-	const char *state =
-		due || strcmp(h->sent, "ok") != 0 ? own_health(p) : h->sent;
+	enum health_state state =
+		due || h->sent != HEALTH_OK ? own_health(p) : h->sent;
+	char room[HEALTH_TEXT_MAX];
 
 	if (due || state != h->sent) {
 		h->sent = state;
@@ -196,7 +195,7 @@ void primary_report_health(struct primary *p)
 	for (unsigned i = 0; h->unsent != 0 && i < peers->n; i++) {
 		struct frame report = {.kind = FRAME_HEALTH,
 				       .health = {p->state.id},
-				       .body = slice_str(state)};
+				       .body = health_encode(state, room)};
 
 		if (!(h->unsent >> i & 1))
 			continue;
@@ -214,27 +213,28 @@ void primary_take_health(struct primary *p, const struct frame *f)
 }
 
 /* Of a node that sends no reports, only a leader knows more than its link. */
-static const char *infer_health(struct primary *p, const struct member *m)
+static enum health_state infer_health(struct primary *p, const struct member *m)
 {
 	const struct members *peers = primary_peers(p);
 	const struct member *peer = members_find(peers, m->id);
 	struct raft_status status;
 
 	if (peer == NULL || p->health.unsent >> (peer - peers->list) & 1)
-		return "unreachable";
+		return HEALTH_UNREACHABLE;
 	if (primary_has_lost(p, m->id))
-		return primary_loss_text(PRIMARY_LOST);
+		return HEALTH_LOST;
 	raft_status(p->core.raft, &status);
 	for (unsigned i = 0; p->core.leads && i < status.npeers; i++) {
 		if (status.peers[i].id == m->id && !status.peers[i].active)
-			return "unreachable";
+			return HEALTH_UNREACHABLE;
 		if (status.peers[i].id == m->id && status.peers[i].full)
-			return "no room on its disk";
+			return HEALTH_FULL;
 	}
-	return m->voter ? "ok" : "learning";
+	return m->voter ? HEALTH_OK : HEALTH_LEARNING;
 }
 
-static const char *member_health(struct primary *p, const struct member *m)
+enum health_state primary_member_health(struct primary *p,
+					const struct member *m)
 {
 	const struct handshake *met = primary_handshake(p, m->name);
 	const struct health_report *report =
@@ -245,12 +245,21 @@ static const char *member_health(struct primary *p, const struct member *m)
 	if (met != NULL && met->protocol < PROTOCOL_HEALTH)
 		return infer_health(p, m);
 	if (report == NULL)
-		return "unreachable";
+		return HEALTH_UNREACHABLE;
 	/* It has not heard yet that it is being repaired. */
 	if (member_incarnation(report->id) < member_incarnation(m->id) &&
-	    strcmp(report->state, "ok") == 0)
-		return "learning";
+	    report->state == HEALTH_OK)
+		return HEALTH_LEARNING;
 	return report->state;
+}
+
+/* Only the member itself can describe a state that is unknown here. */
+static const char *member_text(struct primary *p, const struct member *m,
+			       enum health_state state)
+{
+	return state == HEALTH_OTHER
+		       ? health_find(&p->health, m->name, p->now)->text
+		       : health_text(state);
 }
 
 bool primary_needs_repair(struct primary *p, const struct member *m)
@@ -259,50 +268,55 @@ bool primary_needs_repair(struct primary *p, const struct member *m)
 		health_find(&p->health, m->name, p->now);
 
 	return primary_has_lost(p, m->id) ||
-	       (r != NULL && r->id == m->id ? health_is_loss(r->state)
-					    : m->voter);
+	       (r != NULL && r->id == m->id && health_is_loss(r->state));
 }
 
-/* What kv-cluster needs after a repair or --survivor. */
-static void add_records(struct primary *p, struct info_lines *l)
+/* What kv-cluster needs after --survivor. */
+static void add_last_writes(struct primary *p, struct info_lines *l)
 {
-	size_t before = l->text.len;
-	struct slice value;
+	struct last_write w;
 
 	if (p->store == NULL)
 		return;
-	if (primary_repair_is_unreported(p))
-		info_add_text(l, "repair", "unreported");
 	if (p->members.removed) {
-		primary_last_write(p, &l->text);
-		info_add_since(l, "last_write", before);
+		w = primary_last_write(p);
+		info_add_number(l, "last_write_term", w.term);
+		info_add_number(l, "last_write_index", w.index);
 	}
-	if (store_system_get(p->store, slice_str(SURVIVOR_KEY), &value) == 0)
-		info_add_text(l, "survivor_last_write", "%.*s", (int)value.len,
-			      value.data);
+	w = primary_survivor(p);
+	if (w.index != 0) {
+		info_add_number(l, "survivor_term", w.term);
+		info_add_number(l, "survivor_index", w.index);
+	}
 }
 
 void primary_add_health(struct primary *p, struct info_lines *l)
 {
 	const struct members *list = known_members(p);
+	enum health_state states[MEMBERS_MAX];
 	unsigned voters = 0, healthy = 0, majority;
 	size_t before = l->text.len;
 
 	for (unsigned i = 0; i < list->n; i++) {
 		const struct member *m = &list->list[i];
-		const char *state = member_health(p, m);
 
+		states[i] = primary_member_health(p, m);
 		voters += m->voter;
-		healthy += m->voter && strcmp(state, "ok") == 0;
+		healthy += m->voter && states[i] == HEALTH_OK;
 		buf_printf(&l->text, "%s%s=%s", i != 0 ? "|" : "", m->name,
-			   state);
+			   member_text(p, m, states[i]));
 	}
-	majority = voters / 2 + 1;
 	info_add_since(l, "member_states", before);
+	before = l->text.len;
+	for (unsigned i = 0; i < list->n; i++)
+		buf_printf(&l->text, "%s%s=%s", i != 0 ? "|" : "",
+			   list->list[i].name, health_name(states[i]));
+	info_add_since(l, "member_codes", before);
+	majority = voters / 2 + 1;
 	info_add_number(l, "cluster_size", list->n);
 	info_add_number(l, "failures_tolerated",
 			healthy > majority ? healthy - majority : 0);
-	add_records(p, l);
+	add_last_writes(p, l);
 }
 
 /* ---- replies ---- */
@@ -316,6 +330,8 @@ static bool is_synchronised(const struct primary *p)
 
 static void add_log(struct primary *p, struct info_lines *l)
 {
+	int64_t ahead_ms;
+
 	info_add_number(l, "last_index", store_appended(p->store));
 	info_add_number(l, "commit_index",
 			p->core.commit_to > p->core.heard_commit ||
@@ -331,8 +347,8 @@ static void add_log(struct primary *p, struct info_lines *l)
 	info_add_number(l, "incoming_bytes",
 			p->fetch.bytes + p->pieces.stage.bytes.len +
 				p->replica.partial_bytes);
-	if (p->clock.known)
-		info_add_signed(l, "clock_ahead_ms", p->clock.ahead_ms);
+	if (primary_clock_ahead(p, &ahead_ms))
+		info_add_signed(l, "clock_ahead_ms", ahead_ms);
 }
 
 static void add_lines(struct primary *p, struct info_lines *l)
@@ -346,7 +362,7 @@ static void add_lines(struct primary *p, struct info_lines *l)
 	info_add_text(l, "cluster_id", "%016llx",
 		      (unsigned long long)primary_cluster_id(p));
 	info_add_number(l, "protocol", p->state.protocol);
-	info_add_text(l, "state", "%s", primary_state_text(p));
+	info_add_state(l, primary_health(p));
 	info_add_text(l, "role", "%s", role_text(p));
 	info_add_number(l, "term", p->core.term);
 	info_add_text(l, "leader", "%s", leader != NULL ? leader->name : "");

@@ -275,46 +275,6 @@ void primary_note_removal(struct primary *p, uint64_t term)
 	primary_pump(p);
 }
 
-/* A longer log of an older term is a deposed leader's. */
-void primary_describe_write(const struct store *s, bool masterless,
-			    uint64_t entry, struct buf *out)
-{
-	uint64_t term = 0;
-
-	if (masterless)
-		buf_printf(out, "version %" PRIu64, store_register_highest(s));
-	else if (store_log_term(s, entry, &term) == 0)
-		buf_printf(out, "term %" PRIu64 " entry %" PRIu64, term, entry);
-}
-
-/* The entries with which leaders begin their terms are no writes. */
-void primary_last_write(const struct primary *p, struct buf *out)
-{
-	const struct primary_options *o = &p->options;
-	uint64_t last = store_appended(p->store), term, before;
-
-	while (last > 1 && store_log_term(p->store, last, &term) == 0 &&
-	       store_log_term(p->store, last - 1, &before) == 0 &&
-	       before != term)
-		last--;
-	primary_describe_write(o->masterless ? o->data(o->arg) : p->store,
-			       o->masterless, last, out);
-}
-
-int primary_record_survival(struct primary *p)
-{
-	struct change c = {.key = slice_str(SURVIVOR_KEY)};
-	struct buf text = {0};
-	int r;
-
-	primary_last_write(p, &text);
-	c.value = buf_slice(&text);
-	r = buf_failed(&text) ? err_no_memory("the log")
-			      : store_log_propose(p->store, &c, 1);
-	buf_release(&text);
-	return r;
-}
-
 void primary_say_loss(struct primary *p, const char *why)
 {
 	bool automatic = p->state.loss == PRIMARY_LOST && primary_is_empty(p);

@@ -54,7 +54,10 @@ struct membership {
 	uint64_t probe_ms; /* when primary_probe_peers() is due */
 	bool removed;	   /* see primary_note_removal() */
 	bool expelled;	   /* and it ignores the Raft messages for its ID */
-	bool moved;	   /* the owner is to be told them */
+	struct last_write survivor; /* as a leader has told it, */
+	uint64_t survivor_ms;	    /* and when */
+	bool has_newer_writes;	    /* than that, so it is not erased */
+	bool moved;		    /* the owner is to be told them */
 };
 
 /* The value of that system key: the entry's index (8), the list. KV_EDATA. */
@@ -98,9 +101,6 @@ bool primary_has_keys(const struct primary *p);
 /* Finds out whether the log says that this node lost its data; or a leader. */
 void primary_check_dir_id(struct primary *p);
 void primary_forgot(struct primary *p, const struct frame *f);
-void primary_last_write(const struct primary *p, struct buf *out);
-/* For a survivor that begins to lead: logs SURVIVOR_KEY. */
-int primary_record_survival(struct primary *p);
 void primary_tell_members(struct primary *p);
 /* Members, handshakes or strangers have changed. */
 void primary_update_peers(struct primary *p);

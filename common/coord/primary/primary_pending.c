@@ -589,6 +589,9 @@ void primary_forwarded(struct primary *p, const struct frame *f)
 	snprintf(text, sizeof(text), "%.*s",
 		 reply.code != 0 ? (int)f->body.len : 0, f->body.data);
 	reply.message = text;
+	if (reply.code != 0 && f->body.len == strlen(text) + 2)
+		reply.cause =
+			(enum cause)(uint8_t)f->body.data[f->body.len - 1];
 	if (reply.code == KV_ECONDITION && f->body.len == strlen(text) + 9) {
 		reply.op = OP_BULK_SET;
 		reply.count = get_le64(f->body.data + f->body.len - 8);

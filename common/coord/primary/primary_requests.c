@@ -120,7 +120,7 @@ static void answer_here(struct primary *p, enum origin from,
 	if (p->state.loss != 0)
 		request_refuse(req, fn, arg, KV_EUNAVAILABLE, "'%s' %s",
 			       p->options.node,
-			       primary_loss_text(p->state.loss));
+			       health_text(primary_loss_state(p->state.loss)));
 	else if (from != FROM_CATCH_UP && primary_check_copy(p) != 0)
 		request_refuse(req, fn, arg, KV_EUNAVAILABLE, "%s", err_text());
 	else

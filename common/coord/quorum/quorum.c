@@ -822,7 +822,7 @@ int quorum_new(struct quorum **out, struct store *store,
 	q->options.may_change = quorum_sweep_may_change;
 	q->options.is_crippled = is_crippled;
 	q->options.holdings = holdings;
-	q->options.health = quorum_health_text;
+	q->options.health = quorum_health;
 	q->options.data = data;
 	q->options.empty = quorum_empty;
 	q->options.arg = q;

@@ -756,7 +756,7 @@ uint64_t quorum_expiry_deadline(const struct quorum *q);
 /* A write was refused or rolled back for lack of disk space. */
 void quorum_note_refused(struct quorum *q);
 /* For primary_options.health. */
-const char *quorum_health_text(void *arg);
+enum health_state quorum_health(void *arg);
 void quorum_reply_info(struct quorum *q, const struct request *req,
 		       const struct reply *reply, coord_reply_fn *fn,
 		       void *arg);

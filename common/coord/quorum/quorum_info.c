@@ -28,25 +28,26 @@ static bool lacks_refused_write(const struct quorum *q)
 	       q->now < q->health.refused_ms + REFUSED_MS;
 }
 
-static const char *state_text(const struct quorum *q)
+static enum health_state state_of(const struct quorum *q)
 {
 	const char *why;
 
 	if (q->health.failed)
-		return "store failed";
+		return HEALTH_STORE_FAILED;
 	if (primary_is_lost(q->group.primary) ||
 	    primary_is_contested(q->group.primary) ||
-	    primary_is_removed(q->group.primary))
-		return primary_state_text(q->group.primary);
+	    primary_is_removed(q->group.primary) ||
+	    primary_health(q->group.primary) == HEALTH_NEWER)
+		return primary_health(q->group.primary);
 	if (q->group.self == MEMBERS_MAX)
-		return "waiting for the other members";
+		return HEALTH_WAITING;
 	if (!quorum_is_voter(&q->group))
-		return "learning";
+		return HEALTH_LEARNING;
 	if (store_is_full(q->store, &why) || lacks_refused_write(q))
-		return "no room on its disk";
+		return HEALTH_FULL;
 	if (store_damaged(q->store) != 0)
-		return "damaged: lacks values; its log names one";
-	return "ok";
+		return HEALTH_DAMAGED_VALUES;
+	return HEALTH_OK;
 }
 
 static bool is_stalled(struct quorum *q)
@@ -60,18 +61,19 @@ static bool is_stalled(struct quorum *q)
 	return q->now >= q->health.awaited_ms + STALLED_MS;
 }
 
-const char *quorum_health_text(void *arg)
+enum health_state quorum_health(void *arg)
 {
 	struct quorum *q = arg;
-	const char *state = q->store != NULL ? state_text(q) : "store failed";
+	enum health_state state =
+		q->store != NULL ? state_of(q) : HEALTH_STORE_FAILED;
 
-	if (strcmp(state, "ok") != 0)
+	if (state != HEALTH_OK)
 		return state;
 	if (is_stalled(q))
-		return "disk stalled";
+		return HEALTH_STALLED;
 	if (quorum_reached(q) < quorum_majority(&q->group))
 		return HEALTH_NO_QUORUM;
-	return primary_state_text(q->group.primary); /* which serves locks */
+	return primary_health(q->group.primary); /* which serves locks */
 }
 
 static void add_members(const struct quorum *q, struct info_lines *l)
@@ -127,7 +129,7 @@ void quorum_reply_info(struct quorum *q, const struct request *req,
 	info_add_text(&l, "cluster_id", "%016llx",
 		      (unsigned long long)primary_cluster_id(q->group.primary));
 	info_add_number(&l, "protocol", primary_protocol(q->group.primary));
-	info_add_text(&l, "state", "%s", state_text(q));
+	info_add_state(&l, state_of(q));
 	info_add_number(&l, "reached", s.reached);
 	info_add_number(&l, "majority", s.majority);
 	info_add_number(&l, "quorum",

@@ -228,7 +228,7 @@ static int read_info(struct answer *a)
 static int read_error(struct answer *a)
 {
 	const struct json_fields *f = &a->f;
-	const char *name = "";
+	const char *name = "", *cause = "";
 	int code = demand(f, FIELD_BIT(FIELD_ERROR) | FIELD_BIT(FIELD_MESSAGE));
 
 	if (code != 0)
@@ -238,6 +238,9 @@ static int read_error(struct answer *a)
 	if (code == 0 && f->at[FIELD_MESSAGE].type == '"')
 		code = read_sentence(f->arena, &f->at[FIELD_MESSAGE],
 				     &a->reply->message);
+	if (code == 0 && json_field_given(f, FIELD_CAUSE) &&
+	    f->at[FIELD_CAUSE].type == '"')
+		code = read_sentence(f->arena, &f->at[FIELD_CAUSE], &cause);
 	if (code == 0)
 		code = json_field_bool(f, FIELD_FINAL, &a->reply->final);
 	if (code == 0)
@@ -245,6 +248,7 @@ static int read_error(struct answer *a)
 	if (code != 0)
 		return code;
 	a->reply->code = err_from_name(name);
+	a->reply->cause = cause_from_name(cause);
 	if (a->reply->code == 0 || a->reply->message == NULL)
 		return err_set(
 			KV_EDATA,
@@ -377,7 +381,9 @@ static int read_answer(struct answer *a)
 	case OP_GET:
 		return read_get(a);
 	case OP_TAKE:
-		return read_taken(a);
+		code = json_field_bool(&a->f, FIELD_RENEW,
+				       &r->job.wants_renewal);
+		return code != 0 ? code : read_taken(a);
 	case OP_MGET:
 		return read_items(a, FIELD_RESULTS);
 	case OP_PUSH:

@@ -203,9 +203,11 @@ struct reading {
 
 static int refuse(const struct reading *r, const char *expected)
 {
-	return json_refuse(&r->f->place, KV_EDATA,
-			   "element %zu of the %s must be %s", r->n + 1,
-			   type_name(r->part.type), expected);
+	return err_because(CAUSE_BAD_ELEMENT,
+			   json_refuse(&r->f->place, KV_EDATA,
+				       "element %zu of the %s must be %s",
+				       r->n + 1, type_name(r->part.type),
+				       expected));
 }
 
 static int decode(const struct reading *r, struct slice text, struct slice *out)

@@ -22,12 +22,13 @@ static const char *refuse(struct json_reader *r, const char *at,
 			  const char *what)
 {
 	if (at == r->end)
-		r->code = err_set(KV_EDATA,
-				  JSON_INVALID ": unexpected end of line: %s",
-				  what);
+		r->code = err_cause_set(
+			CAUSE_NOT_JSON, KV_EDATA,
+			"not valid JSON: unexpected end of line: %s", what);
 	else
-		r->code = err_set(KV_EDATA, JSON_INVALID " at byte %zu: %s",
-				  (size_t)(at - r->start) + 1, what);
+		r->code = err_cause_set(CAUSE_NOT_JSON, KV_EDATA,
+					"not valid JSON at byte %zu: %s",
+					(size_t)(at - r->start) + 1, what);
 	return NULL;
 }
 

@@ -50,9 +50,7 @@ void json_read_value(struct json_reader *r, const struct json_value *value);
 int json_read_single(struct slice text, struct json_value *out);
 
 /* The same without the protocol's limits on escapes and numbers, and with 1024
- * levels of nesting. KV_ETOOBIG: there are more. KV_EDATA: err_text() begins
- * with JSON_INVALID. */
-#define JSON_INVALID "not valid JSON"
+ * levels of nesting. KV_ETOOBIG: there are more. KV_EDATA. */
 int json_check_syntax(struct slice text);
 
 /* The next member, checked in full; false: there is none, or r->code is set. */

@@ -82,6 +82,8 @@ static void write_taken(struct buf *out, const struct reply *r, uint64_t now_ms)
 	json_write_version(out, "token", r->version);
 	LITERAL(out, ",\"count\":");
 	buf_append_u64(out, r->count);
+	if (r->job.wants_renewal)
+		LITERAL(out, ",\"renew\":true");
 }
 
 static void write_mget(struct buf *out, const struct reply *r, uint64_t now_ms)
@@ -267,6 +269,8 @@ static void write_error(struct buf *out, const struct reply *r)
 		LITERAL(out, ",\"item\":");
 		buf_append_u64(out, r->count);
 	}
+	if (cause_name(r->cause) != NULL)
+		buf_printf(out, ",\"cause\":\"%s\"", cause_name(r->cause));
 	if (r->final)
 		LITERAL(out, ",\"final\":true");
 }

@@ -785,8 +785,9 @@ int json_request_set_cursor(struct arena *a, struct request *req,
 	char *line;
 
 	if (at > old.len || req->source.owner != NULL)
-		return err_set(KV_EDATA, "invalid scan cursor: it has escapes, "
-					 "or its line is too long");
+		return err_cause_set(CAUSE_BAD_CURSOR, KV_EDATA,
+				     "invalid scan cursor: it has escapes, "
+				     "or its line is too long");
 	line = arena_alloc(a, 1, len);
 	if (line == NULL)
 		return json_no_memory();

@@ -19,8 +19,9 @@ static int append_number(struct buf *out, const struct json_value *v)
 	int code = vector_check_dims(n);
 
 	if (code == 0 && v->type != '0')
-		code = err_set(KV_EDATA,
-			       "element %zu of the vector is not a number", n);
+		code = err_cause_set(
+			CAUSE_BAD_ELEMENT, KV_EDATA,
+			"element %zu of the vector is not a number", n);
 	if (code == 0)
 		code = json_number(v, &x);
 	if (code != 0)

@@ -133,7 +133,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	struct hub_counts counts = threads_counts(hub->threads);
 
 	at = add_number(info, at, "uptime_seconds", up_ms / 1000);
-	at = add_number(info, at, "clock_ms", clock_wall_ms());
+	at = add_number(info, at, "clock_ms", clock_system_ms());
 	at = add_text(info, at, "tcp_address", info->tcp);
 	at = add_text(info, at, "unix_socket", info->socket);
 	at = add_number(info, at, "threads", hub->threads->n);

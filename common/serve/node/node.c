@@ -216,7 +216,7 @@ static void on_replace_store(void *arg, int (*swap)(void *swap_arg),
 static uint64_t on_wall_ms(void *arg)
 {
 	(void)arg;
-	return clock_wall_ms();
+	return clock_system_ms();
 }
 
 /* ---- life ---- */
@@ -259,6 +259,7 @@ static int start(struct node *node, const struct node_options *options)
 		.start_job = start_job,
 		.start_side_job = start_side_job,
 		.wall_ms = on_wall_ms,
+		.follow_clock = clock_follow,
 		.log = node_log,
 		.arg = node,
 	};

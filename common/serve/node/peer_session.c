@@ -135,7 +135,10 @@ static void write_message(struct buf *out, const struct reply *reply)
 {
 	buf_append_str(out, reply->message != NULL ? reply->message
 						   : kv_strerror(reply->code));
-	if (reply->op == OP_BULK_SET && reply->code == KV_ECONDITION) {
+	if (cause_name(reply->cause) != NULL) {
+		buf_append_char(out, '\0');
+		buf_append_char(out, (char)reply->cause);
+	} else if (reply->op == OP_BULK_SET && reply->code == KV_ECONDITION) {
 		buf_append_char(out, '\0');
 		peer_length_write(out, reply->count);
 	}

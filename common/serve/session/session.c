@@ -335,7 +335,9 @@ static void answer(struct session *s, const struct feed *feed,
 
 static void refuse(struct session *s, const struct feed *feed)
 {
-	struct reply reply = {.code = feed->code, .message = err_text()};
+	struct reply reply = {.code = feed->code,
+			      .cause = err_cause(),
+			      .message = err_text()};
 
 	end_scan(&s->pipeline, &reply); /* it may have been one */
 	answer(s, feed, &reply);
@@ -452,14 +454,15 @@ static bool resolve_cursor(struct session *s, struct feed *feed)
 		return false;
 	}
 	if (p->cursor.len == 0)
-		feed->code =
-			err_set(KV_EDATA, "invalid scan cursor: no scan of "
-					  "this connection has a next page");
+		feed->code = err_cause_set(CAUSE_BAD_CURSOR, KV_EDATA,
+					   "invalid scan cursor: no scan of "
+					   "this connection has a next page");
 	else if (!budget_is_ample(s->hub->budget))
 		feed->code =
-			err_set(KV_EDATA, "invalid scan cursor: buffers are "
-					  "too short for pipelined pages; use "
-					  "the cursor from the previous reply");
+			err_cause_set(CAUSE_BAD_CURSOR, KV_EDATA,
+				      "invalid scan cursor: buffers are "
+				      "too short for pipelined pages; use "
+				      "the cursor from the previous reply");
 	else
 		feed->code = json_request_set_cursor(s->hub->parser->json,
 						     &feed->request,
@@ -631,6 +634,8 @@ static bool choose_protocol(struct session *s, struct slice *input)
 	}
 	if (input->len == 0)
 		return false;
+	enum cause cause;
+
 	if (s->seen.is_excess) {
 		excess_answer(s, *input);
 		return false;
@@ -641,6 +646,8 @@ static bool choose_protocol(struct session *s, struct slice *input)
 	/* Nodes prove themselves. */
 	if (s->transport.origin == TRANSPORT_REMOTE && !p->protocol->framed)
 		why = hub_refuses_far(s->hub, s->transport.tls != NULL);
+	cause = why != NULL && !s->hub->options.only_near ? CAUSE_NEEDS_TLS
+							  : CAUSE_NONE;
 	if (s->transport.origin == TRANSPORT_LOCAL && !p->protocol->framed &&
 	    s->hub->options.accounts != NULL) {
 		/* Probes and metrics reveal no keys. */
@@ -660,8 +667,12 @@ static bool choose_protocol(struct session *s, struct slice *input)
 			http_write_refusal(&s->transport.out, *input, KV_EPERM,
 					   why);
 		else
-			p->protocol->write_error(&s->transport.out, KV_EPERM,
-						 why, slice_of(NULL, 0));
+			p->protocol->write_reply(
+				&s->transport.out,
+				&(struct reply){.code = KV_EPERM,
+						.cause = cause,
+						.message = why},
+				slice_of(NULL, 0), 0);
 		session_finish(s);
 		return false;
 	}

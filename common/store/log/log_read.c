@@ -169,6 +169,18 @@ int log_seek(const struct store *s, uint64_t index, enum log_check check,
 	return r;
 }
 
+uint64_t store_log_last_time(const struct store *s)
+{
+	uint64_t index = store_durable(s), length;
+	struct log_place p;
+	const char *record;
+
+	if (!log_has(s, index) || log_seek(s, index, LOG_HEADER, &p) != 0 ||
+	    log_record_at(s, &p, LOG_HEADER, &record, &length) != 0)
+		return 0;
+	return stamp_time(get_le64(record + 24));
+}
+
 /* Remembers where the next reading will probably begin. */
 static void leave(struct store *s, const struct log_place *p, uint64_t from)
 {

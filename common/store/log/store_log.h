@@ -45,6 +45,9 @@ void store_log_retain(struct store *s, uint64_t index);
 /* The term of an entry in first-1 .. last. KV_ENOTFOUND: not in the log. */
 int store_log_term(const struct store *s, uint64_t index, uint64_t *term);
 
+/* The commit time of the last entry, in seconds; 0: unknown. */
+uint64_t store_log_last_time(const struct store *s);
+
 /* Calls fn for each stretch of entries of one term in first..last, in order;
  * and what the term of first-1 is. */
 typedef void store_log_span_fn(void *arg, uint64_t first, uint64_t term);

@@ -4,14 +4,12 @@
 #include "client/identity.h"
 #include "test.h"
 
-#include <bsd/string.h>
-
 static bool is_newer(const char *last_write, const char *survivor)
 {
 	struct cluster_identity left_out = {.node = "n2"}, other = {0};
 
-	strlcpy(left_out.last_write, last_write, sizeof(left_out.last_write));
-	strlcpy(other.survivor, survivor, sizeof(other.survivor));
+	left_out.last_write = last_write_parse(slice_str(last_write));
+	other.survivor = last_write_parse(slice_str(survivor));
 	return identity_has_newer_writes(&left_out, &other);
 }
 
@@ -27,8 +25,8 @@ static void writes_are_compared_by_their_numbers(void)
 static void a_member_of_the_survivor_was_not_left_out(void)
 {
 	const struct cluster_identity node = {.node = "n2",
-					      .last_write = "term 1 entry 10"};
-	struct cluster_identity other = {.survivor = "term 1 entry 9"};
+					      .last_write = {1, 10}};
+	struct cluster_identity other = {.survivor = {1, 9}};
 
 	CHECK(identity_has_newer_writes(&node, &other));
 	other.members = (struct members){.n = 1, .list = {{.name = "n2"}}};

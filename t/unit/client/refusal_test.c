@@ -41,6 +41,7 @@ static void refuse(const char *line)
 		test_fail(__FILE__, __LINE__, "%s: %s", line, err_text());
 	req.reply_max = req.op == OP_MGET ? 1 : 0;
 	CHECK(client_ask(db, &req, &reply) != 0);
+	CHECK_INT(reply.cause, err_cause()); /* not by its words */
 	kv_close(db);
 	arena_free(arena);
 	snprintf(command, sizeof(command), "rm -rf '%s'", dir);
@@ -76,14 +77,14 @@ static void failed_operations_have_their_causes(void)
 	}
 }
 
-static const struct refusal *classify(int code, const char *message)
+static struct refusal classify(int code, const char *message)
 {
 	return refusal_of(&(struct reply){.code = code, .message = message});
 }
 
 /* The parser's refusal of the line, with `field` in place of the first name
  * that it quotes: what a server says that lacks this field. */
-static const struct refusal *unparsed(const char *line, const char *field)
+static struct refusal unparsed(const char *line, const char *field)
 {
 	struct arena *arena = arena_new();
 	char message[ERR_TEXT_MAX];
@@ -103,19 +104,19 @@ static const struct refusal *unparsed(const char *line, const char *field)
 	return classify(r, message);
 }
 
-static const struct refusal *unknown(const char *field)
+static struct refusal unknown(const char *field)
 {
 	return unparsed("{\"op\":\"scan\",\"x\":1}", field);
 }
 
 static void fields_that_an_older_server_lacks_have_their_causes(void)
 {
-	CHECK_INT(unknown("again")->cause, CAUSE_LACKS_AGAIN);
-	CHECK_INT(unknown("progress")->cause, CAUSE_LACKS_PROGRESS);
-	CHECK_INT(unknown("sizes")->cause, CAUSE_LACKS_SIZES);
-	CHECK_INT(unknown("whole")->cause, CAUSE_LACKS_WHOLE);
-	CHECK_INT(unknown("other")->cause, CAUSE_NONE);
-	CHECK_INT(unparsed("{\"op\":\"ping\",\"by\":1}", "progress")->cause,
+	CHECK_INT(unknown("again").cause, CAUSE_LACKS_AGAIN);
+	CHECK_INT(unknown("progress").cause, CAUSE_LACKS_PROGRESS);
+	CHECK_INT(unknown("sizes").cause, CAUSE_LACKS_SIZES);
+	CHECK_INT(unknown("whole").cause, CAUSE_LACKS_WHOLE);
+	CHECK_INT(unknown("other").cause, CAUSE_NONE);
+	CHECK_INT(unparsed("{\"op\":\"ping\",\"by\":1}", "progress").cause,
 		  CAUSE_LIMITS_PROGRESS);
 }
 
@@ -128,19 +129,19 @@ static void searches_that_an_older_server_lacks_are_named(void)
 					   .sort = slice_str("a[")};
 
 	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
-		CHECK(unknown(fields[i])->too_old_to != NULL);
-	CHECK(unknown("other")->too_old_to == NULL);
+		CHECK(unknown(fields[i]).too_old_to != NULL);
+	CHECK(unknown("other").too_old_to == NULL);
 	CHECK_STR(unparsed("{\"op\":\"search_full_text\",\"query\":\"a\","
 			   "\"where\":[1]}",
 			   NULL)
-			  ->too_old_to,
+			  .too_old_to,
 		  "filter with alternatives");
 	CHECK_STR(unparsed("{\"op\":\"search_embedding\",\"query\":\"a\","
 			   "\"by\":1}",
 			   "offset")
-			  ->too_old_to,
+			  .too_old_to,
 		  "skip similar results");
-	CHECK_STR(classify(search_check_query(&query), err_text())->too_old_to,
+	CHECK_STR(classify(search_check_query(&query), err_text()).too_old_to,
 		  "sort by several members");
 }
 
@@ -149,20 +150,20 @@ static void only_a_server_that_wants_tls_asks_for_it(void)
 	static struct hub hub;
 
 	hub.options.only_encrypted = true;
-	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false))->cause,
+	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)).cause,
 		  CAUSE_NEEDS_TLS);
-	CHECK_INT(classify(KV_EDATA, hub_refuses_far(&hub, false))->cause,
+	CHECK_INT(classify(KV_EDATA, hub_refuses_far(&hub, false)).cause,
 		  CAUSE_NONE);
 	hub.options.only_near = true;
-	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false))->cause,
+	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)).cause,
 		  CAUSE_NONE);
-	CHECK_INT(classify(KV_EPERM, NULL)->cause, CAUSE_NONE);
+	CHECK_INT(classify(KV_EPERM, NULL).cause, CAUSE_NONE);
 }
 
 /* steer.bats gets this code and these words from both kinds of cluster. */
 static void a_change_of_members_may_lack_nodes(void)
 {
-	CHECK_INT(classify(KV_ECONDITION, "bring the others back first")->cause,
+	CHECK_INT(classify(KV_ECONDITION, "bring the others back first").cause,
 		  CAUSE_NODES_DOWN);
 }
 

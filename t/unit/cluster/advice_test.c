@@ -4,13 +4,11 @@
 #include "cluster/status.h"
 #include "test.h"
 
-#define WAITING "waiting for the other members"
-
 static const struct cluster_status two_waiting = {
 	.n = 3,
-	.nodes = {{.state = NODE_UP, .condition = WAITING},
-		  {.state = NODE_UP, .condition = WAITING},
-		  {.state = NODE_UP, .condition = "ok", .keys = 1}},
+	.nodes = {{.state = NODE_UP, .health = HEALTH_WAITING},
+		  {.state = NODE_UP, .health = HEALTH_WAITING},
+		  {.state = NODE_UP, .health = HEALTH_OK, .keys = 1}},
 };
 
 static void an_empty_majority_has_lost_its_data(void)

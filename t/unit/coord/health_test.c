@@ -1,18 +1,67 @@
 /*
- * health_test.c - which of the states that nodes report call for a repair.
+ * health_test.c - nodes report states, also to and from release 0.8.0.
  */
 #include "coord/health.h"
 #include "test.h"
 
-static void damage_is_a_loss_but_a_delay_is_not(void)
+static const struct health_report *receive(struct slice body)
 {
-	CHECK(health_is_loss("damaged: to be filled anew"));
-	CHECK(health_is_loss(
-		"damaged: lacks values that no node it reaches has"));
-	CHECK(!health_is_loss("ok"));
-	CHECK(!health_is_loss("fetching a snapshot"));
-	CHECK(!health_is_loss("disk stalled"));
-	CHECK(!health_is_loss("no room on its disk"));
+	static struct health_reports h;
+	const struct frame f = {.kind = FRAME_HEALTH,
+				.health = {member_id("n1", 0)},
+				.body = body};
+
+	health_take(&h, &f, 1);
+	return health_find(&h, "n1", 1);
 }
 
-TEST_MAIN(T(damage_is_a_loss_but_a_delay_is_not))
+static void each_state_arrives_with_its_text(void)
+{
+	for (unsigned i = 0; i < HEALTH_STATES; i++) {
+		enum health_state state = (enum health_state)i;
+		char room[HEALTH_TEXT_MAX];
+		const struct health_report *r =
+			receive(health_encode(state, room));
+
+		CHECK_INT(r->state, state);
+		CHECK_STR(r->text, health_text(state));
+		CHECK_INT(health_read(slice_str(health_name(state)),
+				      slice_str("ok")),
+			  state);
+	}
+}
+
+static void the_words_of_a_text_decide_nothing(void)
+{
+	CHECK_INT(receive(slice_of("damaged, failed\0\1", 17))->state,
+		  HEALTH_OK);
+	CHECK_INT(receive(slice_of("ok\0\377", 4))->state, HEALTH_OTHER);
+	CHECK_INT(health_read(slice_str("later"), slice_str("ok")),
+		  HEALTH_OTHER);
+}
+
+static void the_exact_texts_of_0_8_0_are_read(void)
+{
+	CHECK_INT(receive(slice_str("ok"))->state, HEALTH_OK);
+	CHECK_INT(receive(slice_str("lost its data: to be repaired"))->state,
+		  HEALTH_LOST);
+	CHECK(health_is_loss(
+		receive(slice_str("damaged: to be filled anew"))->state));
+	CHECK(!health_is_loss(
+		receive(slice_str("damaged: replacing files"))->state));
+}
+
+static void damage_is_a_loss_but_a_delay_is_not(void)
+{
+	CHECK(health_is_loss(HEALTH_LACKS_VALUES));
+	CHECK(!health_is_loss(HEALTH_OK));
+	CHECK(!health_is_loss(HEALTH_FETCHING));
+	CHECK(!health_is_loss(HEALTH_REWRITING));
+	CHECK(!health_is_loss(HEALTH_STALLED));
+	CHECK(!health_is_loss(HEALTH_FULL));
+}
+
+TEST_MAIN(T(each_state_arrives_with_its_text),
+	  T(the_words_of_a_text_decide_nothing),
+	  T(the_exact_texts_of_0_8_0_are_read),
+	  T(damage_is_a_loss_but_a_delay_is_not))

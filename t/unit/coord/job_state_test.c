@@ -29,7 +29,7 @@ static struct {
 	bool came;
 	int code;
 	char key[64];
-	uint64_t count, version;
+	uint64_t count, version, token;
 } answer;
 
 static uint64_t wall_ms(void *arg)
@@ -60,6 +60,7 @@ static void on_reply(void *arg, const struct request *req,
 	answer.came = true;
 	answer.code = reply->code;
 	answer.count = reply->count;
+	answer.token = reply->version;
 	if (reply->nitems != 0) {
 		key = reply->items[0].key;
 		answer.version = reply->items[0].version;
@@ -223,12 +224,51 @@ static void an_attempt_is_counted_once_and_a_new_leader_knows_it(void)
 	end();
 }
 
+static void renew(const char *key)
+{
+	submit((struct request){.op = OP_LOCK,
+				.ttl_ms = TTL,
+				.token = answer.token},
+	       (struct change){.key = slice_str(key), .value = slice_str("a")});
+	CHECK_INT(answer.code, 0);
+}
+
+static void a_take_that_may_not_have_arrived_is_forgiven_once(void)
+{
+	for (unsigned restarts = 0; restarts < 2; restarts++) {
+		begin(1);
+		set("j:1");
+		CHECK_TAKES("a", "j:1", 1);
+		if (restarts != 0)
+			locks_end(&locks);
+		pass(100);
+		pass(OVER);
+		pass(1000);
+		CHECK_TAKES("a", "j:1", 2);
+		pass(OVER);
+		CHECK_INT(keys("d:1"), 1);
+		end();
+	}
+}
+
+static void a_renewal_shows_that_the_job_has_arrived(void)
+{
+	begin(1);
+	set("j:1");
+	CHECK_TAKES("a", "j:1", 1);
+	renew("j:1");
+	pass(OVER);
+	CHECK_INT(keys("d:1"), 1);
+	end();
+}
+
 static void an_expired_lease_is_a_failure_and_the_last_one_moves_the_job(void)
 {
 	begin(3);
 	set("j:1");
 	for (uint64_t attempt = 1; attempt < 3; attempt++) {
 		CHECK_TAKES("a", "j:1", attempt);
+		renew("j:1");
 		pass(OVER);
 		pass(attempt * 1000 - 100);
 		CHECK_STR(take("b"), "");
@@ -452,6 +492,8 @@ static void waiting_jobs_do_not_make_a_take_cost_more(void)
 }
 
 TEST_MAIN(T(an_attempt_is_counted_once_and_a_new_leader_knows_it),
+	  T(a_take_that_may_not_have_arrived_is_forgiven_once),
+	  T(a_renewal_shows_that_the_job_has_arrived),
 	  T(an_expired_lease_is_a_failure_and_the_last_one_moves_the_job),
 	  T(a_repeated_report_and_an_interruption_use_up_no_try),
 	  T(a_late_success_ends_the_backoff),

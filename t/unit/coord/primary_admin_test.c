@@ -23,6 +23,7 @@ struct command {
 	enum cluster_order_kind kind;
 	unsigned about, via;
 	uint64_t stream;
+	uint64_t voter_id; /* of `about` when it was sent; 0: no voter */
 };
 
 static struct model {
@@ -31,9 +32,8 @@ static struct model {
 	uint64_t digest, streams;
 	struct command commands[COMMANDS_MAX];
 	struct model_node {
-		uint64_t id;	    /* 0: it is no member */
-		bool counts;	    /* it has had a vote */
-		bool is_unreported; /* its last repair */
+		uint64_t id; /* 0: it is no member */
+		bool counts; /* it has had a vote */
 	} of[SIM_NODES_MAX + 1];
 } model;
 
@@ -71,10 +71,6 @@ static void note_members(void)
 			*n = (struct model_node){0};
 			continue;
 		}
-		if (n->id != 0 && n->id != m->id) {
-			CHECK(!n->is_unreported);
-			n->is_unreported = true;
-		}
 		n->id = m->id;
 		n->counts |= m->voter;
 	}
@@ -107,8 +103,10 @@ static void collect_replies(void)
 			continue;
 		sim_log(net, "command %d about n%u: %d %s", c->kind, c->about,
 			c->op->code, c->op->message);
-		if (c->kind == CLUSTER_REPAIR && c->op->code == 0)
-			model.of[c->about].is_unreported = false;
+		/* Success means that all of its data was copied anew. */
+		if (c->kind == CLUSTER_REPAIR && c->op->code == 0 &&
+		    member(c->about) != NULL)
+			CHECK(member(c->about)->id != c->voter_id);
 		c->op = NULL;
 	}
 }
@@ -128,7 +126,7 @@ static void pass(unsigned ms)
 static struct command submit(enum cluster_order_kind kind, unsigned about)
 {
 	const struct sim_node *n = &net->nodes[about];
-	struct command c = {NULL, kind, about, leader(), ++model.streams};
+	struct command c = {NULL, kind, about, leader(), ++model.streams, 0};
 	struct request req = {
 		.op = OP_CLUSTER,
 		.order = {.kind = kind, .node = slice_str(n->name)},
@@ -137,8 +135,8 @@ static struct command submit(enum cluster_order_kind kind, unsigned about)
 
 	if (kind == CLUSTER_ADD)
 		req.order.address = slice_str(n->address);
-	if (kind == CLUSTER_UPDATE)
-		req.order.address = slice_str(CLUSTER_REPAIRED);
+	if (member(about) != NULL && member(about)->voter)
+		c.voter_id = member(about)->id;
 	sim_log(net, "command %d about n%u", kind, about);
 	c.op = sim_submit(net, c.via, &req);
 	return c;
@@ -319,36 +317,14 @@ static void repeat_a_repair(unsigned members)
 	id = member(node)->id;
 	begin_and_abandon(CLUSTER_REPAIR, node);
 	finish_copies();
-	transfer_to(voter(0) != node ? voter(0) : voter(1));
-	check_succeeds(CLUSTER_REPAIR, node);
 	CHECK(member(node)->id == id);
+	transfer_to(voter(0) != node ? voter(0) : voter(1));
 	check_succeeds(CLUSTER_REPAIR, node);
 	CHECK(member(node)->id != id);
 }
 
-/* Several clients may do so, and none of them erases the node. */
-static void acknowledge_a_repair(unsigned members)
+static void a_repair_resumes_only_a_running_copy(void)
 {
-	unsigned node = voter(0);
-	uint64_t id;
-
-	(void)members;
-	begin_and_abandon(CLUSTER_REPAIR, node);
-	id = member(node)->id;
-	finish_copies();
-	transfer_to(voter(0) != node ? voter(0) : voter(1));
-	CHECK_INT(insist(CLUSTER_UPDATE, node)->code, KV_EUSAGE);
-	CHECK_INT(insist(CLUSTER_UPDATE, node)->code, KV_EUSAGE);
-	pass(3000);
-	CHECK(member(node)->id == id);
-	model.of[node].is_unreported = false;
-	check_succeeds(CLUSTER_REPAIR, node);
-	CHECK(member(node)->id != id);
-}
-
-static void a_repeated_repair_resumes(void)
-{
-	in_each_cluster(acknowledge_a_repair);
 	in_each_cluster(repeat_a_repair);
 }
 
@@ -371,7 +347,6 @@ static void restore_a_learner(unsigned members)
 	set_rate(0);
 	pass(2000);
 	CHECK(is_learner(node));
-	model.of[node].is_unreported = false;
 	check_succeeds(CLUSTER_REPAIR, node);
 }
 
@@ -386,7 +361,6 @@ static void restore_a_repaired_node_unseen(unsigned members)
 	id = member(node)->id;
 	restore_from_copy(node);
 	pass(100);
-	model.of[node].is_unreported = false;
 	CHECK(!insist(CLUSTER_REPAIR, node)->done);
 	CHECK(member(node)->id != id);
 	CHECK_INT(sim_start(net, node), 0);
@@ -406,7 +380,6 @@ static void restore_a_learner_during_the_wait(unsigned members)
 	set_rate(0);
 	pass(2000);
 	CHECK(op->done && op->code == KV_EUNAVAILABLE);
-	model.of[node].is_unreported = false;
 	check_succeeds(CLUSTER_REPAIR, node);
 }
 
@@ -552,7 +525,7 @@ static void any_sequence_of_commands_is_safe(void)
 	}
 }
 
-TEST_MAIN(T(a_majority_keeps_the_data), T(a_repeated_repair_resumes),
+TEST_MAIN(T(a_majority_keeps_the_data), T(a_repair_resumes_only_a_running_copy),
 	  T(unless_the_node_needs_another), T(a_copy_can_be_cancelled),
 	  T(an_abandoned_addition_blocks_nothing),
 	  T(a_full_node_reports_no_anti_entropy),

@@ -60,6 +60,10 @@ static const struct {
 	{"messages", 10, 0x2594b9a3ff062109},
 	{"kv.raft", 10, 0xc950b60260f43181},
 	{"founding", 10, 0xf1096d839267f5b9},
+	{"vector change", 11, 0x1aba7fc9cedcfc00},
+	{"messages", 11, 0x2594b9a3ff062109},
+	{"kv.raft", 11, 0x4f21cd6086e4c141},
+	{"founding", 11, 0xf1096d839267f5b9},
 	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 

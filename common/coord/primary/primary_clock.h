@@ -1,0 +1,45 @@
+/*
+ * primary_clock.h - a node keeps the time of the majority of the voters, so
+ * that one wrong clock expires no key early, and sets no TTL too short.
+ *
+ * Each node asks every other for its wall clock, and keeps the answer as an
+ * origin: what that clock showed when the asker's monotonic clock was 0. An
+ * origin stays valid while its member is down, and when the asker's own wall
+ * clock steps. The cluster's time is the latest that a majority has reached.
+ */
+#ifndef REPLICA_PRIMARY_CLOCK_H
+#define REPLICA_PRIMARY_CLOCK_H
+
+#include "coord/primary/primary.h"
+
+struct peer_clock {
+	char name[MEMBER_NAME_MAX + 1]; /* "": unused */
+	uint64_t asked_ms, ask_ms;	/* when last, and when next */
+	bool is_known;
+	int64_t origin_ms, doubt_ms; /* half of the round trip */
+};
+
+struct peer_clocks {
+	struct peer_clock peers[MEMBERS_MAX];
+	int64_t own_origin_ms;
+	uint64_t due_ms;   /* of primary_mind_clocks() */
+	uint64_t eager_ms; /* until then it is due in every iteration */
+	bool is_wrong;	   /* this node's, as the log has said */
+};
+
+/* Asks the peers whose turn it is. */
+void primary_mind_clocks(struct primary *p);
+/* After a handshake: that peer is to be asked at once. */
+void primary_clock_met(struct primary *p, const char *name);
+void primary_clock_answer(struct primary *p, const struct frame *question);
+void primary_clock_told(struct primary *p, const struct frame *answer);
+
+/* Whether the message is a vote from a member whose clock is not known yet. It
+ * must not count: a leader has to know the clocks of a majority. */
+bool primary_awaits_clock(struct primary *p, const struct raft_message *m);
+
+/* By at least how much this node's clock is ahead of the leader's. False: it
+ * leads, or does not know. */
+bool primary_clock_ahead(struct primary *p, int64_t *ms);
+
+#endif

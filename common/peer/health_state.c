@@ -1,0 +1,98 @@
+/*
+ * health_state.c - see health_state.h.
+ */
+#include "peer/health_state.h"
+
+#include <assert.h>
+
+/* clang-format off */
+static const struct {
+	const char *name, *text;
+	bool is_loss;
+} states[HEALTH_STATES] = {
+[HEALTH_OTHER] = {"other", "in an unknown state", false},
+[HEALTH_OK] = {"ok", "ok", false},
+[HEALTH_UNREACHABLE] = {"unreachable", "unreachable", false},
+[HEALTH_NO_QUORUM] = {"no_quorum", "not in contact with a quorum", false},
+[HEALTH_UNADDED] = {"unadded", "waiting to be added", false},
+[HEALTH_WAITING] = {"waiting", "waiting for the other members", false},
+[HEALTH_LEARNING] = {"learning", "learning", false},
+[HEALTH_FETCHING] = {"fetching", "fetching a snapshot", false},
+[HEALTH_REPLACING] = {"replacing", "replacing its store", false},
+[HEALTH_REWRITING] = {"rewriting", "damaged: replacing files", false},
+[HEALTH_FULL] = {"full", "no room on its disk", false},
+[HEALTH_STALLED] = {"stalled", "disk stalled", false},
+[HEALTH_SILENT] = {"silent", "silent: cannot write what it promises", false},
+[HEALTH_FAILED] = {"failed", "failed", true},
+[HEALTH_STORE_FAILED] = {"store_failed", "store failed", true},
+[HEALTH_LOST] = {"lost", "lost its data: to be repaired", true},
+[HEALTH_COPIED] = {"copied", "was copied or restored: to be repaired", true},
+[HEALTH_ROLLED_BACK] = {"rolled_back",
+	"went back to an older state: to be repaired", true},
+[HEALTH_DAMAGED] = {"damaged", "has damaged data: to be filled anew", true},
+[HEALTH_CRIPPLED] = {"crippled", "damaged: to be filled anew", true},
+[HEALTH_LACKS_ENTRIES] = {"lacks_entries",
+	"damaged: lacks entries that no node it reaches has", true},
+[HEALTH_LACKS_VALUES] = {"lacks_values",
+	"damaged: lacks values that no node it reaches has", true},
+[HEALTH_DAMAGED_VALUES] = {"damaged_values",
+	"damaged: lacks values; its log names one", true},
+[HEALTH_LACKS_COMMITTED] = {"lacks_committed",
+	"lacks what is committed: see its log", false},
+[HEALTH_AHEAD] = {"ahead", "has more than its leader: see its log", false},
+[HEALTH_REMOVED] = {"removed", "removed", false},
+[HEALTH_NEWER] = {"newer", "has writes that the survivor lacks", false},
+[HEALTH_SUPERSEDED] = {"superseded",
+	"in the second of two clusters: to be remounted", false},
+[HEALTH_CONTESTED] = {"contested", "claimed by two clusters: see its log", false},
+};
+
+/* 0.8.0 sends only a text. These are the ones that anything depends on. */
+static const char *const old_texts[HEALTH_STATES] = {
+[HEALTH_OK] = "ok",
+[HEALTH_UNREACHABLE] = "unreachable",
+[HEALTH_UNADDED] = "waiting to be added",
+[HEALTH_WAITING] = "waiting for the other members",
+[HEALTH_FAILED] = "failed",
+[HEALTH_STORE_FAILED] = "store failed",
+[HEALTH_LOST] = "lost its data: to be repaired",
+[HEALTH_COPIED] = "was copied or restored: to be repaired",
+[HEALTH_ROLLED_BACK] = "went back to an older state: to be repaired",
+[HEALTH_DAMAGED] = "has damaged data: to be filled anew",
+[HEALTH_CRIPPLED] = "damaged: to be filled anew",
+[HEALTH_LACKS_ENTRIES] = "damaged: lacks entries that no node it reaches has",
+[HEALTH_LACKS_VALUES] = "damaged: lacks values that no node it reaches has",
+[HEALTH_DAMAGED_VALUES] = "damaged: lacks values; its log names one",
+[HEALTH_SUPERSEDED] = "in the second of two clusters: to be remounted",
+[HEALTH_CONTESTED] = "claimed by two clusters: see its log",
+};
+/* clang-format on */
+
+const char *health_name(enum health_state state)
+{
+	assert(state < HEALTH_STATES);
+	return states[state].name;
+}
+
+const char *health_text(enum health_state state)
+{
+	assert(state < HEALTH_STATES);
+	return states[state].text;
+}
+
+bool health_is_loss(enum health_state state)
+{
+	assert(state < HEALTH_STATES);
+	return states[state].is_loss;
+}
+
+enum health_state health_read(struct slice name, struct slice text)
+{
+	for (unsigned i = 0; i < HEALTH_STATES; i++)
+		if (name.len != 0
+			    ? slice_eq(name, slice_str(states[i].name))
+			    : old_texts[i] != NULL &&
+				      slice_eq(text, slice_str(old_texts[i])))
+			return (enum health_state)i;
+	return HEALTH_OTHER;
+}

@@ -1,0 +1,124 @@
+/*
+ * primary_clock_test.c - keys expire by the time of the majority, whichever
+ * node leads.
+ */
+#include "primary_cluster.h"
+
+#include "check/sim/sim_impl.h"
+
+#define HOUR_MS INT64_C(3600000)
+#define TTL_MS 40000u
+#define SEEDS 24u
+
+/* The client runs on that node, and sends the time that is left. */
+static void set_expiring(unsigned node, const char *key)
+{
+	struct change c = {
+		.key = slice_str(key),
+		.value = slice_str("1"),
+		.expires_ms = sim_wall_ms(&net->nodes[node]) + TTL_MS,
+	};
+	const struct request req = {.op = OP_SET, .changes = &c, .nchanges = 1};
+
+	CHECK_INT(sim_call(net, node, &req, 3000)->code, 0);
+}
+
+static void make_leader(unsigned node)
+{
+	for (unsigned i = 0; i < 20 && leader() != node; i++) {
+		(void)outcome(sim_order(net, leader(), CLUSTER_TRANSFER, node));
+		sim_run_ms(net, 200);
+	}
+	CHECK_INT(leader(), node);
+}
+
+static void restart(unsigned node)
+{
+	sim_crash(net, node, SIM_KILL);
+	CHECK_INT(sim_start(net, node), 0);
+}
+
+static void check_lifetimes(uint64_t began_us)
+{
+	uint64_t passed_ms = (sim_now_us(net) - began_us) / 1000;
+
+	CHECK(passed_ms < TTL_MS - 5000);
+	sim_run_ms(net, TTL_MS - 5000 - (unsigned)passed_ms);
+	CHECK(has(leader(), "before", "1"));
+	CHECK(has(leader(), "after", "1"));
+	sim_run_ms(net, 10000 + (unsigned)passed_ms);
+	CHECK(has(leader(), "before", NULL));
+	CHECK(has(leader(), "after", NULL));
+}
+
+static void one_wrong_clock_changes_no_lifetime(void)
+{
+	for (unsigned seed = 0; seed < SEEDS; seed++) {
+		unsigned wrong, other;
+		uint64_t began_us;
+
+		begin_with((struct sim_options){.members = seed % 3 ? 3 : 5,
+						.seed = seed + 1});
+		wrong = seed & 1 ? leader() : follower();
+		other = (wrong % 3) + 1;
+		sim_run_ms(net, 500);
+		began_us = sim_now_us(net);
+		set_expiring(leader(), "before");
+		sim_skew(net, wrong, seed & 2 ? 2 * HOUR_MS : -2 * HOUR_MS);
+		if (seed & 4)
+			restart(wrong);
+		make_leader(wrong);
+		if (seed & 8)
+			sim_crash(net, other, SIM_KILL);
+		set_expiring(leader(), "after");
+		if (seed & 8)
+			CHECK_INT(sim_start(net, other), 0);
+		make_leader(other);
+		check_lifetimes(began_us);
+		finish();
+	}
+}
+
+/* The third node is down, and neither has ever heard its clock. */
+static void the_log_decides_between_two_clocks(void)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		uint64_t began_us;
+
+		begin(3);
+		began_us = sim_now_us(net);
+		set_expiring(leader(), "before");
+		check_same(3);
+		for (unsigned node = 1; node <= 3; node++)
+			sim_crash(net, node, SIM_KILL);
+		sim_skew(net, 1, i & 1 ? 2 * HOUR_MS : -2 * HOUR_MS);
+		CHECK_INT(sim_start(net, 1), 0);
+		CHECK_INT(sim_start(net, 2), 0);
+		make_leader(1 + (i / 2));
+		set_expiring(leader(), "after");
+		CHECK_INT(sim_start(net, 3), 0);
+		check_lifetimes(began_us);
+		finish();
+	}
+}
+
+static void clocks_that_all_disagree_keep_one_time(void)
+{
+	uint64_t began_us;
+
+	begin(3);
+	for (unsigned node = 1; node <= 3; node++)
+		sim_skew(net, node, node * HOUR_MS);
+	sim_run_ms(net, 3000);
+	began_us = sim_now_us(net);
+	make_leader(1);
+	set_expiring(1, "before");
+	make_leader(3);
+	set_expiring(3, "after");
+	check_lifetimes(began_us);
+	finish();
+}
+
+TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
+	  T(the_log_decides_between_two_clocks),
+	  T(clocks_that_all_disagree_keep_one_time))
