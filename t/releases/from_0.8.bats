@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Release 0.8.0 and this one in one cluster, and on one directory.
-# shellcheck disable=SC2034 # shared with the files that are loaded
+# shellcheck disable=SC2034,SC2154 # shared with the files that are loaded
 
 older_version=0.8.0
 older_protocol=10
@@ -39,7 +39,8 @@ repair_mixed() {
 	start_node n1 "$@"
 	for node in n2 n3; do start_older $node "$@"; done
 	await_leader n1
-	kv-set key value
+	export KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}
+	eventually kv-set key value
 	for node in n1 n2; do
 		[ $# -ne 0 ] || eventually kv-cluster transfer "n$((3 - ${node#n}))"
 		before=$(node_info $node node_id)
