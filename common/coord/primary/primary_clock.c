@@ -35,15 +35,15 @@ static struct peer_clock *clock_of(struct primary *p, const struct member *m)
 {
 	struct peer_clock *c = find(p, m->name);
 
-	for (unsigned i = 0; c == NULL && i < MEMBERS_MAX; i++) {
-		if (members_find_name(primary_peers(p),
-				      p->clocks.peers[i].name) != NULL)
-			continue;
-		c = &p->clocks.peers[i];
-		*c = (struct peer_clock){0};
-		strlcpy(c->name, m->name, sizeof(c->name));
+	if (c != NULL)
+		return c;
+	c = p->clocks.peers;
+	while (members_find_name(primary_peers(p), c->name) != NULL) {
+		c++;
+		assert(c < p->clocks.peers + MEMBERS_MAX);
 	}
-	assert(c != NULL);
+	*c = (struct peer_clock){0};
+	strlcpy(c->name, m->name, sizeof(c->name));
 	return c;
 }
 
