@@ -61,11 +61,11 @@ static void note_unsealed_predecessors(struct store *s)
 		if (segment_sealed(before) || before->header.compacted)
 			continue;
 		next = before;
-		do { /* one that never got its file names nothing */
+		do { /* an empty one may never get its file */
 			next = segments_next_in_log(&s->segs, next);
 			if (next != NULL)
 				next->follows_unsealed = true;
-		} while (next != NULL && next->file == NULL);
+		} while (next != NULL && next->durable <= SEGMENT_RECORDS_AT);
 	}
 }
 
