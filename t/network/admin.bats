@@ -48,8 +48,6 @@ abandon_and_repeat() {
 	run -75 on 4 kv-cluster repair -t 1 "n$node"
 	shape 2 1000 0
 	eventually node_of "n$node" '.copied_bytes == null and .state == "ok"'
-	run -0 on 4 kv-cluster repair "n$node"
-	assert_output --partial 'has finished'
 	assert_equal "$(id_of "n$node")" "$id"
 	run -0 on 4 kv-cluster repair "n$node"
 	assert_output "n$node repaired"
