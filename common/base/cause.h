@@ -17,6 +17,7 @@ enum cause {
 	CAUSE_REPLY_LIMIT,
 	CAUSE_NODES_DOWN,
 	CAUSE_BAD_CURSOR,
+	CAUSE_MAKING_ROOM, /* a refused deletion may fit soon */
 	/* The others stay in the process. */
 	CAUSE_READ_ONLY_FS,
 	CAUSE_NO_SERVER, /* nothing listens at the address */

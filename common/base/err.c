@@ -58,10 +58,14 @@ enum cause err_cause(void)
 }
 
 static const char *const cause_names[] = {
-	[CAUSE_NEEDS_TLS] = "needs_tls",     [CAUSE_WRONG_TYPE] = "wrong_type",
-	[CAUSE_NOT_INTEGER] = "not_integer", [CAUSE_LOCK_LOST] = "lock_lost",
-	[CAUSE_REPLY_LIMIT] = "reply_limit", [CAUSE_NODES_DOWN] = "nodes_down",
+	[CAUSE_NEEDS_TLS] = "needs_tls",
+	[CAUSE_WRONG_TYPE] = "wrong_type",
+	[CAUSE_NOT_INTEGER] = "not_integer",
+	[CAUSE_LOCK_LOST] = "lock_lost",
+	[CAUSE_REPLY_LIMIT] = "reply_limit",
+	[CAUSE_NODES_DOWN] = "nodes_down",
 	[CAUSE_BAD_CURSOR] = "bad_cursor",
+	[CAUSE_MAKING_ROOM] = "making_room",
 };
 
 #define NCAUSES (sizeof(cause_names) / sizeof(*cause_names))

@@ -4,17 +4,22 @@
 #include "cli/delete_chunks.h"
 
 #include "base/cause.h"
+#include "base/clock.h"
 #include "cli/batch.h"
 #include "cli/progress.h"
 #include "client/client.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
 /* A chunk of long keys ends early. */
 #define CHUNK_BYTES ((size_t)8 << 20)
+/* A chunk waits so long for a full cluster to purge the earlier ones. */
+#define ROOM_MS 60000U
+#define BACKOFF_MS 200
 
 struct deletion {
 	kv *db;
@@ -120,12 +125,24 @@ static int delete_chunk(struct deletion *d)
 		.per_tag = d->per_tag,
 		.debug_unreliable = o->debug_unreliable,
 	};
+	uint64_t until = clock_monotonic_ms() + ROOM_MS;
+	bool is_in_doubt = false;
 	struct reply reply;
-	int r = o->write != NULL ? o->write(o->arg, &req, &reply)
-				 : ask(d, &req, &reply);
+	int r;
 
+	for (;;) {
+		r = o->write != NULL ? o->write(o->arg, &req, &reply)
+				     : ask(d, &req, &reply);
+		/* Nothing would tell how many keys of a list had existed. */
+		if (r == 0 || err_cause() != CAUSE_MAKING_ROOM ||
+		    (r == KV_EUNKNOWN && o->list != NULL) ||
+		    clock_monotonic_ms() >= until)
+			break;
+		is_in_doubt |= r == KV_EUNKNOWN;
+		(void)poll(NULL, 0, BACKOFF_MS);
+	}
 	if (r == 0)
-		d->deleted += reply.count;
+		d->deleted += is_in_doubt ? d->batch.count : reply.count;
 	return r;
 }
 

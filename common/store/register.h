@@ -59,6 +59,10 @@ uint64_t store_register_size(struct store *s, struct slice key);
  */
 MUST_CHECK int store_register_put(struct store *s, const struct change *changes,
 				  size_t n);
+/* The same for anti-entropy, read repair and purging, which may use more of the
+ * disk's reserve: tombstones free nothing until all members are equal. */
+MUST_CHECK int store_register_mend(struct store *s,
+				   const struct change *changes, size_t n);
 
 /* Whether the change is what the key's damaged item was. Then it is put in its
  * place, if the file can still be written. It is not synced. */

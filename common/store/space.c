@@ -7,7 +7,9 @@
  * are not written yet.
  *
  * Admission: a write is taken only if C + 2D + U remain available. Deletions
- * may use one D, and a sweep the other.
+ * may use one D, and a sweep the other. A masterless node purges tombstones
+ * only when all members are equal. So anti-entropy may use half of the second D
+ * for values, and C for tombstones.
  *
  * Sweep: before a write is refused, the history is given up, the active segment
  * ends, and each segment with a dead item is rewritten; then each with a
@@ -43,6 +45,8 @@
 #define SWEEP_MS 2000u
 /* A sweep frees this part of the log more, so that the next one is not soon. */
 #define SWEEP_PART 64
+/* What a deletion frees is estimated from so many of its keys. */
+#define SAMPLE_KEYS 4096
 
 /* D is this part of the disk, and at most so many of the smallest segments. */
 #define LEAST_PART 32
@@ -377,6 +381,11 @@ bool store_is_short(const struct store *s)
 	return s->space.is_short || store_is_full(s, &why);
 }
 
+bool store_uses_reserve(const struct store *s)
+{
+	return s->space.credit < 0;
+}
+
 bool store_is_full(const struct store *s, const char **why)
 {
 	const struct space *sp = &s->space;
@@ -476,21 +485,32 @@ static int refuse(const struct store *s, const struct space_request *w,
 static bool pays_for_itself(const struct store *s,
 			    const struct space_request *w, uint64_t cost)
 {
+	size_t stride = (w->n / SAMPLE_KEYS) + 1;
 	uint64_t freed = 0;
 	location l;
 
-	for (size_t i = 0; s->ident.registers && i < w->n && freed <= cost; i++)
+	for (size_t i = 0; s->ident.registers && i < w->n; i += stride)
 		if (keydir_get(&s->keys, w->changes[i].key, &l) &&
 		    !location_is_deleted(l))
-			freed += location_size(l);
+			freed += stride * location_size(l);
 	return freed > cost;
+}
+
+/* How far below 0 the record may take the surplus. */
+static int64_t overdraft(const struct space *sp, const struct space_request *w)
+{
+	int64_t least = (int64_t)sp->sum.least;
+
+	if (sp->is_mending)
+		return least + (least / 2);
+	return w->use == SPACE_DELETIONS ? least : 0;
 }
 
 static int admit_exactly(struct store *s, const struct space_request *w)
 {
 	struct space *sp = &s->space;
 	uint64_t need = w->size + SEGMENT_RECORDS_AT, file = 0, cost;
-	int64_t goal, least;
+	int64_t goal;
 
 	space_look(s);
 	if (!fits_active(s, w->size) &&
@@ -500,8 +520,7 @@ static int admit_exactly(struct store *s, const struct space_request *w)
 		file = store_segment_size(s, need);
 	}
 	cost = cost_of(s, w, file);
-	least = (int64_t)sp->sum.least;
-	goal = (int64_t)cost - (w->use == SPACE_DELETIONS ? least : 0);
+	goal = (int64_t)cost - overdraft(sp, w);
 	sp->credit -= (int64_t)cost;
 	if (sp->sum.surplus >= goal)
 		return 0;
@@ -510,7 +529,8 @@ static int admit_exactly(struct store *s, const struct space_request *w)
 			       MAX((uint64_t)MAX(goal, 0), least_goal(s)));
 	/* If others have taken part of the reserve, only deletions can help. */
 	if (w->use == SPACE_DELETIONS && file <= sp->sum.available &&
-	    (is_overdrawn(&sp->sum) || pays_for_itself(s, w, cost) ||
+	    (is_overdrawn(&sp->sum) || sp->is_mending ||
+	     pays_for_itself(s, w, cost) ||
 	     (!space_is_sweeping(s) && w->size <= smallest_segment(s))))
 		return 0;
 	sp->credit = sp->sum.surplus;
@@ -528,8 +548,7 @@ int space_admit(struct store *s, const struct space_request *w)
 			       sp->starved ? sp->full_why : sp->refuses);
 	if (w->use == SPACE_ENTRIES ||
 	    (sp->checked_ms != 0 && fits_active(s, w->size) &&
-	     sp->credit - most >=
-		     (w->use == SPACE_DELETIONS ? -(int64_t)sp->sum.least : 0)))
+	     sp->credit - most >= -overdraft(sp, w)))
 		sp->credit -= most;
 	else
 		r = admit_exactly(s, w);
@@ -580,7 +599,7 @@ void space_note(struct store *s, int r, uint64_t size, const char *why)
 	struct space *sp = &s->space;
 
 	/* Memory may be there for the next one, and room for a smaller one. But
-	 * what cannot be taken back has to wait a moment, or it would be tried
+	 * what cannot be rolled back has to wait a moment, or it would be tried
 	 * all the time. */
 	if (!s->ident.replicated &&
 	    (r == -ENOMEM || size > store_segment_size(s, 0)))

@@ -56,6 +56,7 @@ struct space {
 	uint64_t goal;	   /* the surplus that a refused write needs; or 0 */
 	uint64_t sweep_ms; /* when a sweep began or advanced */
 	bool is_swept;	   /* by a program, which has not written since */
+	bool is_mending;   /* in store_register_mend() */
 	_Atomic uint64_t copy_bytes; /* of C, that a compaction is using */
 
 	/* Failures that the sum did not foresee. */

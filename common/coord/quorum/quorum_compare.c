@@ -123,7 +123,7 @@ static int drop(struct store *store, struct slice keys, size_t n)
 		if (!quorum_take_text(&keys, &list[i].key))
 			n = i;
 	}
-	r = store_register_put(store, list, n);
+	r = store_register_mend(store, list, n);
 	free(list);
 	return r;
 }

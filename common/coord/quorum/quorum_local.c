@@ -95,7 +95,7 @@ int quorum_remember(struct quorum *q)
 	}
 	c.value = slice_of(bytes, (size_t)(at - bytes));
 	q->links.told_ms = q->now;
-	return store_register_put(q->store, &c, 1);
+	return store_register_mend(q->store, &c, 1);
 }
 
 struct peer_disks quorum_peer_disks(const struct quorum *q)
@@ -626,7 +626,10 @@ int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 	if (r == 0 && t.any) {
 		r = raise_high(q);
 		if (r == 0)
-			r = store_register_put(q->store, t.list, t.n);
+			r = flags & QUORUM_FIRST_HAND
+				    ? store_register_put(q->store, t.list, t.n)
+				    : store_register_mend(q->store, t.list,
+							  t.n);
 	}
 	if (r == 0 && t.any) {
 		*seq = store_appended(q->store);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#define SMALL_DELETION ((size_t)16 << 10)
 /* Who has not confirmed a write by then may lack it for good. */
 #define TAIL_MS 1000u
 /* A pack of more bytes gets a frame of its own. */
@@ -61,6 +62,33 @@ static bool give_tag(struct quorum *q, struct quorum_op *op)
 	return true;
 }
 
+/* Whether all members are up, and have tombstones to purge. */
+static bool will_purge(const struct quorum *q)
+{
+	return store_register_deleted(q->store) != 0 &&
+	       quorum_who_is_up(q) == quorum_everyone(&q->group);
+}
+
+static void fail_for_now(struct quorum *q, struct quorum_op *op)
+{
+	quorum_reply(q, op,
+		     &(struct reply){
+			     .code = KV_EUNAVAILABLE,
+			     .cause = CAUSE_MAKING_ROOM,
+			     .message =
+				     "the disk is full, and earlier deletions "
+				     "have not freed it yet: try again",
+		     });
+}
+
+/* Tombstones take space until they are purged, and purging needs the rest of
+ * the reserve. */
+static bool awaits_purge(const struct quorum *q, const struct quorum_op *op)
+{
+	return op->reply.op == OP_DELETE && op->pack.len > SMALL_DELETION &&
+	       store_uses_reserve(q->store) && will_purge(q);
+}
+
 void quorum_give_tags(struct quorum *q)
 {
 	struct quorum_op *op;
@@ -74,6 +102,8 @@ void quorum_give_tags(struct quorum *q)
 				     quorum_verifies_ms(op->item_bytes) +
 				     quorum_grace_ms(q))
 			quorum_fail_reach(q, op);
+		else if (awaits_purge(q, op))
+			fail_for_now(q, op);
 		else if (quorum_pack_is_large(q, buf_slice(&op->pack)))
 			quorum_move(q, op, OP_IS_LARGE);
 		else if (!give_tag(q, op))
@@ -144,12 +174,25 @@ static bool may_be_nowhere(const struct quorum *q, const struct quorum_op *op)
  */
 static void fail_full(struct quorum *q, struct quorum_op *op)
 {
-	bool may_fit = op->reply.op == OP_DELETE &&
-		       (store_awaits_room(q->store) ||
-			store_register_deleted(q->store) != 0);
+	if (op->reply.op == OP_DELETE &&
+	    (store_awaits_room(q->store) || will_purge(q)))
+		fail_for_now(q, op);
+	else
+		quorum_fail(q, op, KV_EFULL, "%s", q->health.full_why);
+}
 
-	quorum_fail(q, op, may_fit ? KV_EUNAVAILABLE : KV_EFULL, "%s",
-		    q->health.full_why);
+static void fail_unknown(struct quorum *q, struct quorum_op *op)
+{
+	bool may_fit = op->reply.op == OP_DELETE &&
+		       op->refusal == QUORUM_IS_FULL && will_purge(q);
+
+	quorum_reply(q, op,
+		     &(struct reply){
+			     .code = KV_EUNKNOWN,
+			     .cause = may_fit ? CAUSE_MAKING_ROOM : CAUSE_NONE,
+			     .message = why_refused(op),
+			     .final = true,
+		     });
 }
 
 static void check_end(struct quorum *q, struct quorum_op *op)
@@ -164,7 +207,7 @@ static void check_end(struct quorum *q, struct quorum_op *op)
 	else if (!(op->flags & QUORUM_FIRST_HAND))
 		quorum_move(q, op, OP_IS_NEW); /* it reads again */
 	else if (!may_be_nowhere(q, op))
-		quorum_fail(q, op, KV_EUNKNOWN, "%s", why_refused(op));
+		fail_unknown(q, op);
 	else if (op->refused == quorum_everyone(&q->group))
 		fail_full(q, op);
 }

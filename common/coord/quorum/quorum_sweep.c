@@ -35,8 +35,11 @@ static bool has_backlog(const struct quorum *q)
 	return q->sweep.odd == 0 &&
 	       q->sweep.members == quorum_everyone(&q->group) &&
 	       store_register_deleted(q->store) >
-		       BACKLOG_KEYS +
-			       store_register_live(q->store) / BACKLOG_SHARE;
+		       (store_is_short(q->store)
+				? 0
+				: BACKLOG_KEYS +
+					  (store_register_live(q->store) /
+					   BACKLOG_SHARE));
 }
 
 /* A membership change, such as a learner's promotion, waits for a pass. */

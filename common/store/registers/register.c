@@ -169,6 +169,16 @@ int store_register_put(struct store *s, const struct change *changes, size_t n)
 			     : append(s, changes, n);
 }
 
+int store_register_mend(struct store *s, const struct change *changes, size_t n)
+{
+	int r;
+
+	s->space.is_mending = true;
+	r = store_register_put(s, changes, n);
+	s->space.is_mending = false;
+	return r;
+}
+
 bool store_register_heal(struct store *s, const struct change *c)
 {
 	struct stored_item item;
