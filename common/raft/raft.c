@@ -338,6 +338,11 @@ void raft_lacks(struct raft *r, uint64_t now_ms, uint64_t index)
 	count_own_disk(r);
 }
 
+void raft_prefer_snapshot(struct raft *r, uint64_t index)
+{
+	r->snapshot_below = index;
+}
+
 void raft_set_full(struct raft *r, bool full)
 {
 	r->full = full;
@@ -357,6 +362,8 @@ bool raft_wants(const struct raft *r, uint64_t index, uint64_t term)
 {
 	uint64_t ours;
 
+	if (r->full && index > r->persisted && index >= r->commit)
+		return true;
 	return index > r->commit &&
 	       !(log_term(&r->log, index, &ours) && ours == term);
 }

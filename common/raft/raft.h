@@ -267,16 +267,20 @@ void raft_trimmed(struct raft *r, uint64_t first);
 
 /* Whether a snapshot that ends there is still of use: to be asked right before
  * it replaces what this node has. It is not once the log has that entry: what
- * is behind it may have been acknowledged, and must stay. */
+ * is behind it may have been acknowledged, and must stay. On a full disk, only
+ * entries that are durable count. */
 bool raft_wants(const struct raft *r, uint64_t index, uint64_t term);
 
 /* Entries from `index` on, which RAFT_STORE was to append just now, could not
  * be: as if they had never come. RAFT_COMMIT has not told of them yet. */
 void raft_not_stored(struct raft *r, uint64_t index);
 
-/* This node's disk has no room for more, or has some again. A fact for the
- * leader's status; the core itself draws no conclusions. */
+/* This node's disk has no room for more, or has some again. The leader learns
+ * that with the next reply. */
 void raft_set_full(struct raft *r, bool full);
+/* A full peer that lacks entry `index` is offered a snapshot, even if all that
+ * it lacks is still in the log. */
+void raft_prefer_snapshot(struct raft *r, uint64_t index);
 
 /* A snapshot that raft_wants() has replaced log and state, on disk: it ends at
  * `index` of `term`. What is up to there is not told as RAFT_COMMIT. */

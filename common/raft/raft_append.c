@@ -279,6 +279,13 @@ static uint64_t lowest_prev(const struct raft *r)
 	return known > base ? known - 1 : base;
 }
 
+static bool needs_snapshot(const struct raft *r, const struct peer *p,
+			   uint64_t prev)
+{
+	return prev < lowest_prev(r) ||
+	       (p->full && p->match < r->snapshot_below);
+}
+
 static void on_accepted(struct raft *r, struct peer *p, uint64_t index)
 {
 	if (index > p->match)
@@ -297,7 +304,7 @@ static void on_accepted(struct raft *r, struct peer *p, uint64_t index)
 		peer_stream(p, p->next);
 		break;
 	case PEER_OFFER:
-		if (p->match >= lowest_prev(r))
+		if (!needs_snapshot(r, p, p->match))
 			peer_stream(p, p->match + 1);
 		return;
 	}
@@ -501,7 +508,8 @@ bool next_append(struct raft *r, struct raft_action *action)
 
 		if (!wants_message(r, p))
 			continue;
-		if (p->mode != PEER_OFFER && p->next - 1 < lowest_prev(r)) {
+		if (p->mode != PEER_OFFER &&
+		    needs_snapshot(r, p, p->next - 1)) {
 			p->mode = PEER_OFFER;
 			window_clear(p);
 		}

@@ -206,7 +206,7 @@ void on_snapshot(struct raft *r, const struct raft_message *m)
 			r->matched = m->index;
 		commit_to(r, m->index);
 	}
-	if (m->index > r->commit) {
+	if (raft_wants(r, m->index, m->index_term)) {
 		r->fetch = m->index;
 		r->fetch_from = m->from;
 	}

@@ -135,8 +135,9 @@ struct raft {
 	enum raft_role role;
 	uint64_t leader;
 	bool retired;
-	bool full;    /* the disk of this node */
-	bool excused; /* the last tick was late, see raft_tick() */
+	bool full;		 /* the disk of this node */
+	uint64_t snapshot_below; /* see raft_prefer_snapshot() */
+	bool excused;		 /* the last tick was late, see raft_tick() */
 	struct {
 		uint64_t term, vote;
 	} saved;

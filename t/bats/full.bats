@@ -457,6 +457,53 @@ churn() {
 	await_info n1 state ok
 }
 
+@test "a full masterless cluster deletes in chunks values as small as their tombstones" {
+	small_disk 32m n1 n2 n3
+	start_cluster 3 --mode masterless
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	run ! kv-set --bulk --chunk 2000 < <(seq -f $'u:%026g\t1' 400000)
+	kv-del --prefix u --chunk 5000
+}
+
+# outgrow KEYS - n1 has room for 23,000 of the cluster's values.
+outgrow() {
+	small_disk 24m n1
+	start_cluster 3
+	export KV_ADDR=127.0.0.1:${ports[n2]}
+	eventually kv-cluster transfer n2
+	seq -f $'k%05g\t'"$(printf %01000d 0)" "$1" | kv-set --bulk --chunk 500
+}
+
+@test "a full follower gets past the entries that a later deletion has undone" {
+	outgrow 35000
+	id=$(node_info n1 node_id)
+	kv-del --prefix k
+	kv-set after 1
+	eventually kv-get -a unix:n1/kv.sock --stale-ok after
+	await_info n1 state ok
+	assert_equal "$(node_info n1 node_id)" "$id"
+}
+
+@test "a follower is refilled if its store leaves no room for a snapshot" {
+	outgrow 35000
+	kv-del --prefix k0
+	kv-del --prefix k1
+	kv-set after 1
+	eventually kv-get -a unix:n1/kv.sock --stale-ok after
+	await_info n1 state ok
+	assert_equal "$(kv-get -a unix:n1/kv.sock --stale-ok --count --prefix k)" 15001
+}
+
+@test "a full follower that cannot hold the data keeps its store and its vote" {
+	outgrow 26000
+	id=$(node_info n1 node_id)
+	await_info n1 state 'no room on its disk'
+	mount -o remount,size=64m n1
+	eventually kv-get -a unix:n1/kv.sock --stale-ok k26000 >/dev/null
+	assert_equal "$(node_info n1 node_id)" "$id"
+	run ! grep snapshot n1.log
+}
+
 @test "adding the space that a refusal names is enough" {
 	small_disk 64m disk
 	seq -f $'k%g\t'"$(printf %01000d 0)" 35000 >rows

@@ -525,7 +525,8 @@ static bool wants_repair(const struct primary *p)
 	if (p->state.loss == PRIMARY_LOST)
 		return primary_is_empty(p) &&
 		       p->now >= p->started_ms + EMPTY_WAIT_MS;
-	return p->state.loss == PRIMARY_DAMAGED || primary_is_crippled(p);
+	return p->state.loss == PRIMARY_DAMAGED || primary_is_crippled(p) ||
+	       primary_blocks_snapshot(p);
 }
 
 void primary_give_up(struct primary *p)
@@ -621,6 +622,6 @@ void primary_serve_repair(struct primary *p, const struct frame *f)
 		primary_say(p, "'%s' %s: resynchronising it from a snapshot",
 			    hurt.name,
 			    lost ? "has lost its data"
-				 : "has corrupt data on its disk");
+				 : "cannot keep its store");
 	primary_pump(p);
 }

@@ -124,7 +124,8 @@ void primary_share_room(struct primary *p)
 {
 	if (!primary_takes_part(p) || p->store_failed)
 		return;
-	raft_set_full(p->core.raft, store_is_short(p->store));
+	raft_set_full(p->core.raft,
+		      store_is_short(p->store) || p->fetch.misfits != 0);
 	if (p->core.leads)
 		refuse_if_short(p);
 	else
@@ -145,6 +146,9 @@ void primary_mind_room(struct primary *p)
 		primary_resume(p);
 	p->room.look_ms = p->now + PRIMARY_RETRY_MS;
 	primary_share_room(p);
+	/* The deletions that would free a full node may lie behind entries that
+	 * it has no room for. */
+	raft_prefer_snapshot(p->core.raft, store_log_outweighs(p->store));
 	if (!p->core.leads || !store_is_full(p->store, &why) ||
 	    p->now < p->room.yield_ms)
 		return;

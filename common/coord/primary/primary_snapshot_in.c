@@ -6,6 +6,10 @@
  * it is complete, the owner of the store is asked to close it, let the new one
  * take its place, and open that. An empty store takes the place in the same way
  * when the node starts again under a new id.
+ *
+ * If the snapshot does not fit beside the old store, the node asks the leader
+ * to replace it. That erases the store only after the others have committed the
+ * change, and so hold all of its committed entries.
  */
 #include "coord/primary/primary_impl.h"
 
@@ -19,6 +23,7 @@
 #define AGAIN_MS 500u
 #define REPEATS_MAX 4u
 #define PAUSE_MS 3000u
+#define MISFITS_MAX 3u
 #define PIECE_MS 8u /* at 1 Gbit/s */
 
 /* A piece on its way to the disk. */
@@ -68,8 +73,10 @@ void snapshot_in_end(struct snapshot_in *s)
 		store_import_free(s->import);
 	if (s->job != NULL)
 		s->job->wanted = false;
-	*s = (struct snapshot_in){
-		.pause_ms = s->pause_ms, .repeats = s->repeats, .job = s->job};
+	*s = (struct snapshot_in){.pause_ms = s->pause_ms,
+				  .repeats = s->repeats,
+				  .misfits = s->misfits,
+				  .job = s->job};
 }
 
 void snapshot_in_link_lost(struct snapshot_in *s, uint64_t source)
@@ -96,11 +103,19 @@ void primary_fetch_begin(struct primary *p, uint64_t source)
 }
 
 /* Each try writes a part of it. */
-static void give_up(struct primary *p)
+static void give_up(struct primary *p, int code)
 {
 	primary_say(p, "cannot receive a snapshot, will retry: %s", err_text());
 	snapshot_in_end(&p->fetch);
 	p->fetch.pause_ms = p->now + PAUSE_MS;
+	p->fetch.misfits = code == KV_EFULL ? p->fetch.misfits + 1 : 0;
+}
+
+/* A masterless node would lose its keys too, and they are not in this store. */
+bool primary_blocks_snapshot(const struct primary *p)
+{
+	return p->fetch.misfits >= MISFITS_MAX && !p->options.masterless &&
+	       p->store != NULL && store_appended(p->store) != 0;
 }
 
 static void run_job(void *arg)
@@ -118,8 +133,12 @@ static void run_job(void *arg)
 	if (r == 0 && job->last)
 		r = store_import_finish(job->import, job->index, job->term);
 	job->result = r;
-	if (r != 0)
-		snprintf(job->why, sizeof(job->why), "%s", err_text());
+	if (r == 0)
+		return;
+	snprintf(job->why, sizeof(job->why), "%s", err_text());
+	store_import_free(job->import);
+	job->import = NULL;
+	store_import_discard(job->dir, job->fs);
 }
 
 static void end_job(void *arg)
@@ -132,9 +151,7 @@ static void end_job(void *arg)
 	if (!job->wanted) {
 		store_import_free(job->import);
 	} else if (job->result != 0) {
-		store_import_free(job->import);
-		err_set(job->result, "%s", job->why);
-		give_up(p);
+		give_up(p, err_set(job->result, "%s", job->why));
 	} else {
 		f->import = job->import;
 		f->window[f->piece++ % SNAPSHOT_WINDOW].has_arrived = false;
@@ -168,6 +185,8 @@ static void store_piece(struct primary *p)
 		.index = f->index,
 		.term = f->term,
 	};
+	/* An index can be as large as its items. */
+	store_import_claim(p->store, piece->items.len + f->bytes);
 	piece->items = (struct buf){0};
 	f->import = NULL;
 	f->job = job;
@@ -222,6 +241,9 @@ void primary_fetch_retry(struct primary *p)
 	struct snapshot_in *f = &p->fetch;
 
 	store_piece(p);
+	/* It has caught up by the log. */
+	if (f->phase == FETCH_NONE && p->now > f->pause_ms + (3 * PAUSE_MS))
+		f->misfits = 0;
 	if (f->phase != FETCH_ASKS || f->job != NULL ||
 	    p->now < f->asked_ms + ((uint64_t)AGAIN_MS << f->repeats) ||
 	    link_in_transit(primary_meter(p, f->source), p->now, f->asked_ms))
@@ -255,6 +277,7 @@ static int make_empty(struct primary *p)
 	int r;
 
 	snapshot_in_end(&p->fetch);
+	store_import_claim(p->store, 0);
 	r = store_import_begin(&p->fetch.import, p->options.dir, &options);
 	if (r == 0)
 		r = store_import_finish(p->fetch.import, 0, 0);
@@ -274,7 +297,7 @@ void primary_swap(struct primary *p)
 			return;
 		r = make_empty(p);
 		if (r != 0 && primary_passes(r)) {
-			give_up(p);
+			give_up(p, r);
 			return;
 		}
 		if (r != 0) {
@@ -338,6 +361,8 @@ void primary_set_store(struct replica *r, struct store *store)
 
 	p->store = store;
 	p->fetch.repeats = 0;
+	/* An emptied node stays full, so that it is not sent the whole log. */
+	p->fetch.misfits = p->state.emptying && p->fetch.misfits != 0;
 	p->steps.behind = false;
 	buf_release(&p->heal.answer);
 	p->heal = (struct heal){.questions = p->heal.questions};

@@ -38,6 +38,20 @@ void store_log_retain(struct store *s, uint64_t index)
 	s->log->retained = index;
 }
 
+uint64_t store_log_outweighs(const struct store *s)
+{
+	uint64_t half = segments_live_bytes(&s->segs) / 2, bytes = 0;
+
+	for (size_t i = s->log->nparts; i-- > 0;) {
+		const struct log_part *part = s->log->parts[i];
+
+		bytes += part->seg->tail - SEGMENT_RECORDS_AT;
+		if (bytes > half)
+			return part->first;
+	}
+	return 0;
+}
+
 /* Segments of the log with a base version from here on stay: the last one,
  * sealed ones up to log_keep bytes, and those that are retained; without disk
  * space, just one sealed segment. */

@@ -42,6 +42,9 @@ uint64_t store_log_committed(const struct store *s);
  * is short. 0: no longer. */
 void store_log_retain(struct store *s, uint64_t index);
 
+/* An index from which the log takes over half the bytes of a snapshot, or 0. */
+uint64_t store_log_outweighs(const struct store *s);
+
 /* The term of an entry in first-1 .. last. KV_ENOTFOUND: not in the log. */
 int store_log_term(const struct store *s, uint64_t index, uint64_t *term);
 
@@ -257,6 +260,11 @@ int store_import_add(struct store_import *im, struct slice items);
 /* All is on disk; the log of the new store goes on behind index. */
 int store_import_finish(struct store_import *im, uint64_t index, uint64_t term);
 void store_import_free(struct store_import *im);
+/* Deletes the files of an import that has failed. */
+void store_import_discard(const char *dir, struct fs *fs);
+/* Frees what the disk lacks for so many bytes of an import, from the store's
+ * reserve. A store that is to be replaced needs no room for compaction. */
+void store_import_claim(struct store *s, uint64_t bytes);
 int store_import_switch(const char *dir, struct fs *fs);
 
 #endif

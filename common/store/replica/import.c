@@ -15,8 +15,13 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define SEGMENT_BYTES_DEFAULT (64u << 20)
+#define SEGMENT_BYTES_MIN ((uint64_t)1 << 20)
+#define SEGMENT_BYTES_MAX ((uint64_t)64 << 20)
+#define SEGMENT_ROOM_PART 32
+/* The directory, a segment, its index, kv.format and the marker. */
+#define IMPORT_INODES 5u
 
 struct store_import {
 	struct fs *fs;
@@ -49,6 +54,14 @@ static void segment_end_writing(struct store_import *im)
 	im->path = NULL;
 }
 
+/* The store keeps as much space free as its largest segment takes. */
+static uint64_t segment_bytes_for(struct fs *fs, const char *dir)
+{
+	uint64_t part = fs_room(fs, dir) / SEGMENT_ROOM_PART;
+
+	return MAX(MIN(part, SEGMENT_BYTES_MAX), SEGMENT_BYTES_MIN);
+}
+
 int store_import_begin(struct store_import **out, const char *dir,
 		       const struct store_options *options)
 {
@@ -59,8 +72,9 @@ int store_import_begin(struct store_import **out, const char *dir,
 		return err_no_memory("an import");
 	im->format = FORMAT_2;
 	im->fs = options->fs != NULL ? options->fs : fs_posix();
-	im->segment_bytes = options->segment_max != 0 ? options->segment_max
-						      : SEGMENT_BYTES_DEFAULT;
+	im->segment_bytes = options->segment_max != 0
+				    ? options->segment_max
+				    : segment_bytes_for(im->fs, dir);
 	im->sort_bytes = memory_background_max(options->memory);
 	im->now_ms = options->now_ms != NULL ? options->now_ms(options->now_arg)
 					     : clock_wall_ms();
@@ -83,6 +97,19 @@ void store_import_free(struct store_import *im)
 	segment_end_writing(im);
 	free(im->dir);
 	free(im);
+}
+
+/* The next import tries again. */
+void store_import_discard(const char *dir, struct fs *fs)
+{
+	(void)!import_clear(fs, dir);
+}
+
+void store_import_claim(struct store *s, uint64_t bytes)
+{
+	space_claim(s, bytes, BALLAST_STATE);
+	for (unsigned i = 1; i < IMPORT_INODES && s->space.lacks_inodes; i++)
+		(void)store_give_room(s);
 }
 
 /* 0 or -errno. */
