@@ -94,8 +94,6 @@ static int list(struct job *job)
 	if (r == 0)
 		r = level_read(&job->level);
 	kv_close(job->db);
-	if (r == KV_EDATA && err_cause() == CAUSE_LACKS_SIZES)
-		r = err_set(KV_EPROTO, "the server is too old: upgrade it");
 	r = listing_end(l, r);
 	if (r == 0 && l->has_damage)
 		return err_set(

@@ -149,7 +149,7 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 	if (r == 0 && dir != NULL &&
 	    (client_is_embedded(node->db) || dir_has_flag(dir, DIR_ON_DEMAND)))
 		r = measure_directory(now, dir);
-	/* An older release refuses that. A member is polled again by name. */
+	/* A member is polled again by name. */
 	if (r == 0 && !client_is_embedded(node->db) &&
 	    (node->name[0] != '\0' ||
 	     line_text(&now->info, "members").len == 0))

@@ -420,10 +420,7 @@ static int connect_store(struct capture *c)
 	int r = kv_open(&c->db, c->options->where);
 
 	c->connected |= r == 0;
-	if (r == 0)
-		r = ask_barrier(c);
-	return r == KV_EDATA ? err_set(r, "the server runs an older release")
-			     : r;
+	return r == 0 ? ask_barrier(c) : r;
 }
 
 static const struct feed_position *resume_point(const struct capture *c)

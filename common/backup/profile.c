@@ -59,8 +59,6 @@ int profile_floor(kv *db, uint64_t *floor)
 	struct reply reply = {0};
 	int r = client_ask(db, &(struct request){.op = OP_FLOOR}, &reply);
 
-	if (r != 0 && reply.code != KV_EDATA)
-		return r;
-	*floor = r == 0 ? reply.count : FLOOR_DEFAULT;
-	return 0;
+	*floor = reply.count;
+	return r;
 }

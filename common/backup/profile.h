@@ -18,7 +18,7 @@ struct profile {
 /* Asks the store. 0, or KV_E... with err_text(). */
 MUST_CHECK int profile_read(kv *db, struct profile *out);
 
-/* The same for its token floor, which is the default in older releases. */
+/* The same for its token floor. */
 MUST_CHECK int profile_floor(kv *db, uint64_t *floor);
 
 #endif

@@ -25,12 +25,6 @@ enum cause {
 	CAUSE_NOT_JSON,
 	CAUSE_BAD_ELEMENT, /* of a vector or collection in JSON */
 	CAUSE_NOT_RECORD,  /* a JSON object has other members than a record */
-	/* An older server does not accept that field of the request. */
-	CAUSE_LACKS_AGAIN,
-	CAUSE_LACKS_PROGRESS,
-	CAUSE_LIMITS_PROGRESS, /* not in this operation */
-	CAUSE_LACKS_SIZES,
-	CAUSE_LACKS_WHOLE,
 };
 
 /* Returns `code`: return err_because(CAUSE_..., err_set(KV_E..., ...)); */

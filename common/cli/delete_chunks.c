@@ -29,8 +29,6 @@ struct deletion {
 	uint64_t seen;	 /* keys, also those that stay */
 	struct buf last; /* of them */
 	struct buf from; /* where the next chunk begins */
-	bool per_tag;
-	bool lacks_whole; /* the server predates that flag */
 	uint64_t deleted;
 };
 
@@ -63,18 +61,13 @@ static int gather(struct deletion *d)
 		.limit = d->options->chunk,
 		/* Keys that the user may not read must not stay unnoticed,
 		 * nor those that only a minority of nodes has deleted. */
-		.whole = !d->lacks_whole,
+		.whole = true,
 	};
 	int r;
 
 	batch_clear(&d->batch);
 	d->bytes = d->seen = 0;
 	r = client_scan_keys(d->db, &range, add_key, d);
-	if (r == KV_EDATA && err_cause() == CAUSE_LACKS_WHOLE) {
-		d->lacks_whole = true;
-		range.whole = false;
-		r = client_scan_keys(d->db, &range, add_key, d);
-	}
 	if (r < 0 || (r == 0 && d->seen < range.limit))
 		return r;
 	/* Not from the prefix again, over all the tombstones so far. */
@@ -103,18 +96,6 @@ static int gather_listed(struct deletion *d)
 	return r != 0 ? r : d->seen < o->total;
 }
 
-/* Ceph needs per_tag, which older releases refuse: it is sent only to a server
- * that has refused a chunk without it. */
-static int ask(struct deletion *d, struct request *req, struct reply *reply)
-{
-	int r = client_ask(d->db, req, reply);
-
-	if (r != KV_EUSAGE || d->per_tag)
-		return r;
-	req->per_tag = d->per_tag = true;
-	return client_ask(d->db, req, reply);
-}
-
 static int delete_chunk(struct deletion *d)
 {
 	const struct delete_options *o = d->options;
@@ -122,7 +103,7 @@ static int delete_chunk(struct deletion *d)
 		.op = OP_DELETE,
 		.changes = d->batch.changes,
 		.nchanges = d->batch.count,
-		.per_tag = d->per_tag,
+		.per_tag = true,
 		.debug_unreliable = o->debug_unreliable,
 	};
 	uint64_t until = clock_monotonic_ms() + ROOM_MS;
@@ -132,7 +113,7 @@ static int delete_chunk(struct deletion *d)
 
 	for (;;) {
 		r = o->write != NULL ? o->write(o->arg, &req, &reply)
-				     : ask(d, &req, &reply);
+				     : client_ask(d->db, &req, &reply);
 		/* Nothing would tell how many keys of a list had existed. */
 		if (r == 0 || err_cause() != CAUSE_MAKING_ROOM ||
 		    (r == KV_EUNKNOWN && o->list != NULL) ||

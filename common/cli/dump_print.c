@@ -94,8 +94,7 @@ static int print_first_line(struct dump *d)
 
 	/* Damage fails the dump only after all readable records. */
 	d->floor_damaged = r == KV_EDAMAGED;
-	/* Older releases keep no floor. */
-	if (r != 0 && !d->floor_damaged && reply.code != KV_EDATA)
+	if (r != 0 && !d->floor_damaged)
 		return r;
 	d->header.floor = r == 0 ? reply.count : FLOOR_DEFAULT;
 	r = add_delays(d);

@@ -287,6 +287,14 @@ static int print_expired(struct printer *p, const struct item *old,
 	return r;
 }
 
+static bool has_collection(const struct reply *reply)
+{
+	for (size_t i = 0; i < reply->nitems; i++)
+		if (reply->items[i].part)
+			return true;
+	return false;
+}
+
 /* Asks for all at once; in halves if their values do not fit one reply. */
 static int print_some(struct printer *p, struct slice *keys, size_t count,
 		      int *missed)
@@ -311,7 +319,8 @@ static int print_some(struct printer *p, struct slice *keys, size_t count,
 			    "invalid reply: requested %zu keys, received %zu",
 			    count, reply.nitems);
 	/* A large collection takes further requests. */
-	if (r == 0 && req.wants_parts && !reply_clone(&reply, &first, &kept))
+	if (r == 0 && has_collection(&first) &&
+	    !reply_clone(&reply, &first, &kept))
 		r = err_sys(ENOMEM, "cannot read a collection");
 	for (size_t i = 0; r == 0 && i < count; i++) {
 		reply.items[i].key = keys[i];

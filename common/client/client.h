@@ -19,8 +19,7 @@ int client_open_lazily(kv **out, const struct kv_options *options);
  */
 int client_ask(kv *db, const struct request *req, struct reply *reply);
 
-/* The same for a get, mget or scan that may meet collections. It sets
- * req->wants_parts only once it has, since older releases refuse that. */
+/* The same for a get, mget or scan that may meet collections. */
 int client_ask_any_type(kv *db, struct request *req, struct reply *reply);
 
 /* *has becomes false for a masterless cluster. Errors as client_ask(). */

@@ -230,7 +230,7 @@ static int begin_stage(const struct race *r, const struct candidate *c,
 	return 0;
 }
 
-/* An older server refuses the field, which is an answer too. */
+/* A refusal is an answer too. */
 static int take_identity(struct cluster_identity *known,
 			 const struct candidate *c, struct slice line)
 {

@@ -110,9 +110,6 @@ static int read_chunk(struct reader *r)
 				OP_COUNT, 0, &reply);
 	if (code != 0)
 		return code;
-	/* Older releases do not know the field. */
-	if (reply.code == KV_EDATA)
-		return err_set(KV_EUSAGE, "the server runs an older release");
 	if (reply.code != 0)
 		return err_set(reply.code, "%s", reply.message);
 	if (reply.count < FEED_HEADER || reply.count > FEED_HEADER + FEED_BYTES)

@@ -44,7 +44,6 @@ struct following {
 	struct follow_options options;
 	bool past_damage; /* ask for KV_CHANGE_DAMAGED */
 	bool exact;	  /* see client_follow_exact() */
-	bool plain;	  /* but not on this connection */
 	bool heard;	  /* something has come on this connection */
 	bool ended;	  /* `fn` wants no more */
 };
@@ -95,7 +94,7 @@ static int begin(struct following *f, uint64_t deadline_ms)
 		.op = OP_FOLLOW,
 		.range.prefix = f->prefix,
 		.cursor = buf_slice(&f->after),
-		.past_damage = f->past_damage && !f->plain,
+		.past_damage = f->past_damage,
 		.wants_times = f->exact || f->options.times,
 		.has_goal = f->goal != NULL,
 		.goal = f->goal != NULL ? *f->goal : 0,
@@ -186,19 +185,6 @@ static int follow_one(struct following *f, uint64_t deadline_ms)
 	return r;
 }
 
-/* Release 0.2.0 refuses the field that asks for KV_CHANGE_DAMAGED. */
-static int follow_either(struct following *f, uint64_t deadline_ms)
-{
-	int r;
-
-	f->plain = false;
-	r = follow_one(f, deadline_ms);
-	if (r != KV_EDATA || f->heard || !f->past_damage)
-		return r;
-	f->plain = true;
-	return follow_one(f, deadline_ms);
-}
-
 /* A refusal is reported even if the deadline cuts the next try short. */
 static int follow_any(struct following *f)
 {
@@ -212,7 +198,7 @@ static int follow_any(struct following *f)
 		if (i == 0 || f->heard)
 			deadline_ms = deadline_in(f, f->timeout_ms);
 		f->heard = false;
-		r = follow_either(f, deadline_ms);
+		r = follow_one(f, deadline_ms);
 		f->at = (f->at + 1) % n;
 		if (f->ended || is_overdue(f) || !client_is_transient(r) ||
 		    buf_failed(&f->after))
@@ -313,10 +299,6 @@ static int ask_goal(kv *db, uint64_t *goal)
 	struct reply reply;
 	int r = client_ask(db, &req, &reply);
 
-	if (r == KV_EDATA)
-		return err_set(KV_EUNAVAILABLE,
-			       "the server cannot report when a change stream "
-			       "has caught up: it runs an older release");
 	if (r == 0)
 		*goal = reply.version;
 	return r;

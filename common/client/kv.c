@@ -276,7 +276,7 @@ static int ask_transport(kv *db, const struct request *req, struct reply *reply)
 			err_set(r, "%s",
 				reply->message != NULL ? reply->message
 						       : kv_strerror(r));
-		err_because(refusal_of(reply).cause, r);
+		err_because(refusal_cause(reply), r);
 	}
 	if (r == 0)
 		note_lag(&db->lag, reply);

@@ -49,24 +49,15 @@ int lock_name_holder(struct buf *out)
 		       : 0;
 }
 
-int lock_refuse_old_server(const char *what)
-{
-	return err_set(
-		KV_EPROTO,
-		"cannot %s: the server runs an older release; upgrade it",
-		what);
-}
-
 static int keep_job(struct client_queue *q, const struct reply *reply)
 {
 	const struct item *item = reply->items;
 
 	if (reply->nitems == 0)
 		return err_set(KV_ENOTFOUND, "no job is available");
-	if (!slice_has_prefix(item->key, q->prefix) ||
-	    (!q->nested && !name_has_job(q->prefix, item->key)))
-		return lock_refuse_old_server(
-			"leave other keys with this prefix alone");
+	if (!slice_has_prefix(item->key, q->prefix))
+		return err_set(KV_EPROTO,
+			       "invalid reply: a job of another queue");
 	buf_clear(&q->key);
 	buf_clear(&q->value);
 	buf_append_slice(&q->key, item->key);
@@ -107,10 +98,6 @@ static int ask(kv *db, struct client_lock *lock, uint64_t wait_ms)
 		change.condition = q->endless ? KV_ALWAYS : KV_IF_PRESENT;
 	}
 	r = client_ask(db, &req, &reply);
-	if (r == KV_EDATA && req.job.nested)
-		r = lock_refuse_old_server("use --nested");
-	if (r == KV_EDATA && req.job.tries != 0)
-		r = lock_refuse_old_server("limit the tries of a job");
 	if (r == 0 && q != NULL)
 		r = keep_job(q, &reply);
 	if (r != 0)
@@ -262,13 +249,6 @@ static int unlock(kv *db, const struct client_lock *lock, struct release *how)
 		req.job.nested = lock->queue->nested;
 	}
 	r = client_ask(db, &req, &reply);
-	if (r == KV_EDATA && req.job.tries != 0)
-		return err_set(r, "the server is too old to give up on a job "
-				  "at once: upgrade it");
-	if (r == KV_EDATA && req.job.end != JOB_RELEASED) {
-		req.job.end = JOB_RELEASED; /* all that an older server knows */
-		r = client_ask(db, &req, &reply);
-	}
 	if (r == 0)
 		how->dead = reply.made;
 	return r;
@@ -350,8 +330,6 @@ int lock_end_hold(kv *db, const struct client_lock *lock)
 	}
 	if (r == 0)
 		r = insist(db, &seen, &how);
-	if (r == KV_EDATA)
-		return lock_refuse_old_server("end a hold");
 	if (r == 0 && !on_hold)
 		return err_set(KV_ECONDITION, "'%s' is not on hold",
 			       key_text(lock->name, text));
@@ -401,9 +379,6 @@ int lock_push_jobs(kv *db, struct change *jobs, size_t n,
 	for (size_t i = 0; i < n; i++)
 		jobs[i].expires_ms = expires_ms;
 	r = client_ask(db, &req, &reply);
-	if (r == KV_EDATA && (n > 1 || delay_ms != 0))
-		return lock_refuse_old_server(n > 1 ? "add several jobs at once"
-						    : "delay a job");
 	if (r == 0)
 		*key = reply.made;
 	return r;

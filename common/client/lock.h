@@ -47,10 +47,6 @@ uint64_t lock_clock_ms(void);
 /* "HOST PID RANDOM", with tabs, for client_lock.holder. KV_ENOMEM. */
 int lock_name_holder(struct buf *out);
 
-/* KV_EPROTO with its text, for a server that has rejected a request's members
- * as unknown (KV_EDATA). */
-int lock_refuse_old_server(const char *what);
-
 /* Asks for the lock, and for at most wait_ms again until it is free; 0: once.
  * KV_ECONDITION: the text says who holds it. KV_ENOTFOUND: the queue is empty.
  * KV_EUNREACHABLE: no server has answered for patience_ms. It has two thirds of

@@ -52,12 +52,7 @@ int client_damaged(const struct item *item)
 
 int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
 {
-	int r = client_ask(db, req, reply);
-
-	if (r != KV_EDATA || req->wants_parts ||
-	    err_cause() != CAUSE_WRONG_TYPE)
-		return r;
-	req->wants_parts = true;
+	req->wants_parts = !req->range.keys_only;
 	return client_ask(db, req, reply);
 }
 

@@ -8,14 +8,6 @@
 #include "base/cause.h"
 #include "txn/request.h"
 
-struct refusal {
-	int code;
-	const char *words; /* part of the message */
-	enum cause cause;
-	const char *too_old_to; /* of a search; or NULL */
-};
-
-/* Any other reply has CAUSE_NONE. */
-struct refusal refusal_of(const struct reply *reply);
+enum cause refusal_cause(const struct reply *reply);
 
 #endif

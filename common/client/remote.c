@@ -36,7 +36,6 @@
 #include "base/inet.h"
 #include "client/autostart.h"
 #include "client/dial.h"
-#include "client/refusal.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
 #include "types/part.h"
@@ -96,20 +95,17 @@ struct remote {
 	struct cluster_identity cluster; /* with several addresses */
 	struct buf out;
 	struct buf in;
-	size_t used;	      /* of `in`: replies that were handled */
-	uint64_t timeout_ms;  /* of the request, on all nodes together */
-	uint64_t moved_ms;    /* when this attempt last advanced */
-	uint64_t silence_ms;  /* that a write gets after an interim reply */
-	bool is_selective;    /* a read does not wait for a node that lags */
-	bool lacks_progress;  /* a server has refused request.wants_progress */
-	bool limits_progress; /* it accepts that only if may_take_long() */
-	bool is_unopened;     /* it has not tried to connect yet */
-	bool is_sent;	      /* the request, in advance or while connecting */
-	bool is_cut_off;      /* the last request was never acknowledged */
-	unsigned rtt_ms;      /* of the last connection */
-	unsigned ahead;	      /* unread replies to requests for CURSOR_NEXT */
-	bool has_next_page;   /* the first of them continues the last reply */
-	bool lacks_next;      /* a server has refused CURSOR_NEXT */
+	size_t used;	     /* of `in`: replies that were handled */
+	uint64_t timeout_ms; /* of the request, on all nodes together */
+	uint64_t moved_ms;   /* when this attempt last advanced */
+	uint64_t silence_ms; /* that a write gets after an interim reply */
+	bool is_selective;   /* a read does not wait for a node that lags */
+	bool is_unopened;   /* it has not tried to connect yet */
+	bool is_sent;	    /* the request, in advance or while connecting */
+	bool is_cut_off;    /* the last request was never acknowledged */
+	unsigned rtt_ms;    /* of the last connection */
+	unsigned ahead;	    /* unread replies to requests for CURSOR_NEXT */
+	bool has_next_page; /* the first of them continues the last reply */
 	struct arena *arena;
 	/* Who writes, and how many writes there were; with several addresses.
 	 */
@@ -151,7 +147,7 @@ static int connect_any(struct remote *r, uint64_t deadline_ms)
 	bool checks = o.cluster != NULL && r->cluster.id == 0;
 	int code = dial(&o, &r->socket, &r->at);
 
-	r->limits_progress = r->is_unopened = false;
+	r->is_unopened = false;
 	if (code == 0)
 		r->rtt_ms = socket_rtt_ms(&r->socket);
 	if (code != 0 || !checks)
@@ -347,8 +343,7 @@ static int ask_ahead(struct remote *r, const struct request *req,
 	size_t sent;
 	int e;
 
-	if (r->rtt_ms < AHEAD_RTT_MS || r->lacks_next || r->lacks_progress ||
-	    r->out.len >= SHORT_BYTES)
+	if (r->rtt_ms < AHEAD_RTT_MS || r->out.len >= SHORT_BYTES)
 		return 0;
 	next.cursor = slice_str(CURSOR_NEXT);
 	for (; r->ahead < AHEAD_PAGES; r->ahead++)
@@ -448,32 +443,6 @@ static int round_trip(struct remote *r, const struct request *req,
 	return code;
 }
 
-/* The same, and again without what an older server has refused. */
-static int exchange(struct remote *r, const struct request *req,
-		    uint64_t *deadline_ms, struct reply *reply, bool *again)
-{
-	int code = round_trip(r, req, deadline_ms, reply, again);
-	enum cause cause;
-
-	if (code != 0 || reply->code == 0)
-		return code;
-	cause = refusal_of(reply).cause;
-	if (r->ahead != 0 && cause == CAUSE_BAD_CURSOR) {
-		r->lacks_next = true;
-		return round_trip(r, req, deadline_ms, reply, again);
-	}
-	if (cause == CAUSE_LACKS_PROGRESS)
-		r->lacks_progress = true;
-	else if (cause == CAUSE_LIMITS_PROGRESS)
-		r->limits_progress = true;
-	else
-		return 0;
-	if (r->socket.fd < 0 || !json_request_drop_progress(&r->out))
-		return 0;
-	*deadline_ms += req->per_tag ? req->nchanges : 0;
-	return round_trip(r, req, deadline_ms, reply, again);
-}
-
 /* Whether the reply leaves hope that another node, or the same one a little
  * later, has a better one. */
 static bool is_passing(const struct reply *reply)
@@ -504,23 +473,6 @@ static void mark_again(struct remote *r, const struct request *req)
 	marked.once.again = true;
 	buf_clear(&r->out);
 	json_request_write(&r->out, &marked, now_for(req));
-}
-
-/* The first release rejects that mark, but deduplicates writes without it. Its
- * refusal would wrongly report that nothing was stored. */
-static int exchange_marked(struct remote *r, const struct request *req,
-			   uint64_t *deadline_ms, struct reply *reply,
-			   bool *again)
-{
-	int code = exchange(r, req, deadline_ms, reply, again);
-
-	if (code != 0 || refusal_of(reply).cause != CAUSE_LACKS_AGAIN)
-		return code;
-	buf_clear(&r->out);
-	json_request_write(&r->out, req, now_for(req));
-	code = exchange(r, req, deadline_ms, reply, again);
-	mark_again(r, req);
-	return code;
 }
 
 /* The shortest timeout that can work at this distance. */
@@ -586,7 +538,7 @@ static int ask_once(struct remote *r, const struct request *req,
 					clock_monotonic_ms() + r->timeout_ms;
 		}
 		if (r->socket.fd >= 0)
-			code = exchange(r, req, &deadline_ms, reply, &again);
+			code = round_trip(r, req, &deadline_ms, reply, &again);
 	}
 	return code;
 }
@@ -663,8 +615,7 @@ static int ask_any(struct remote *r, const struct request *req,
 		r->is_selective = request_traits(req)->reads_only &&
 				  may_repeat(req) &&
 				  tries <= r->addresses.count / 2;
-		code = unsure ? exchange_marked(r, req, &until, reply, &again)
-			      : exchange(r, req, &until, reply, &again);
+		code = round_trip(r, req, &until, reply, &again);
 		deadline_ms = MAX(deadline_ms, base_ms + r->moved_ms - began);
 		if (is_free && r->transport.hung != NULL)
 			deadline_ms = MAX(deadline_ms,
@@ -724,10 +675,7 @@ static bool asks_for_progress(const struct remote *r, const struct request *req)
 	/* Such a server may have to count the keys. */
 	bool counts = req->op == OP_INFO && r->transport.on_demand;
 
-	if (r->lacks_progress || (request_traits(req)->local && !counts) ||
-	    req->op == OP_CLUSTER)
-		return false;
-	return !r->limits_progress || may_take_long(req);
+	return (!request_traits(req)->local || counts) && req->op != OP_CLUSTER;
 }
 
 static int remote_ask(struct transport *t, const struct request *req,

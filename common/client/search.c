@@ -6,7 +6,6 @@
 #include "base/algo/prefetch.h"
 #include "base/err.h"
 #include "client/client.h"
-#include "client/refusal.h"
 #include "client/transport.h"
 #include "proto/json/json.h"
 #include "txn/query.h"
@@ -144,18 +143,6 @@ static int tell_groups(const struct reply *reply,
 	return r;
 }
 
-/* A released server refuses a member or a syntax that it does not know.
- * The query has passed search_check_query(). */
-static int explain_refusal(int r, const struct reply *reply)
-{
-	const char *what = refusal_of(reply).too_old_to;
-
-	if (what == NULL || r != reply->code)
-		return r;
-	return err_set(KV_EUSAGE, "the server is too old to %s; upgrade it",
-		       what);
-}
-
 static int ask(kv *db, const struct search_query *query, struct reply *reply)
 {
 	struct request req = {.op = query->kind == SEARCH_WORDS
@@ -170,7 +157,7 @@ static int ask(kv *db, const struct search_query *query, struct reply *reply)
 		return r;
 	r = client_ask(db, &req, reply);
 	if (r != 0)
-		return explain_refusal(r, reply);
+		return r;
 	client_transport(db)->search_was_stale = reply->stale;
 	return 0;
 }

@@ -57,7 +57,7 @@ static int read_json(const char *server, struct slice text)
 	text.len--; /* the end of the line */
 	r = json_reply_parse(arena, text, OP_AUTH, 0, &reply);
 	if (r == 0 && reply.code != 0)
-		r = err_because(refusal_of(&reply).cause,
+		r = err_because(refusal_cause(&reply),
 				refused(server, reply.code, reply.message));
 	arena_free(arena);
 	return r;

@@ -187,7 +187,7 @@ static int read_page(struct walk *w)
 	struct reply reply;
 	int r = ask(w, &req, &reply);
 
-	/* An older server, or too many separators. */
+	/* Too many separators. */
 	if ((r == KV_EDATA || r == KV_ETOOBIG) && w->delegates) {
 		w->delegates = false;
 		return 0;

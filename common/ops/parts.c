@@ -6,7 +6,6 @@
 #include "base/err.h"
 #include "types/export.h"
 
-/* client_ask_any_type() recognises the text. */
 bool parts_are_wanted(struct txn *t, const struct request *req,
 		      const struct item *head)
 {

@@ -85,23 +85,3 @@ int search_check_query(const struct search_query *q)
 		r = check_order(q);
 	return r == 0 && q->near.data != NULL ? check_near(q) : r;
 }
-
-bool search_has_quoted_names(const struct search_query *q)
-{
-	const struct slice paths[] = {q->count_by, q->sum};
-	struct where_order order;
-	struct where w;
-	bool has = where_quotes_a_name(q->field);
-
-	for (size_t i = 0; i < q->nwhere; i++)
-		has |= where_parse(q->where[i], &w) == 0 &&
-		       w.path.has_quoted_names;
-	for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++)
-		has |= paths[i].data != NULL &&
-		       where_parse_path(paths[i], &w.path) == 0 &&
-		       w.path.has_quoted_names;
-	if (q->sort.data != NULL && where_parse_order(q->sort, &order) == 0)
-		for (size_t i = 0; i < order.n; i++)
-			has |= order.keys[i].path.has_quoted_names;
-	return has;
-}

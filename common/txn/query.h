@@ -133,8 +133,6 @@ static inline bool search_only_filters(const struct search_query *q)
 /* Checks the conditions, and `field`, `near` and the paths where their data are
  * not NULL. 0, KV_EUSAGE, KV_EDATA or KV_ETOOBIG, with err_text(). */
 int search_check_query(const struct search_query *q);
-/* Whether a path of a valid query has where_word.has_quoted_names. */
-bool search_has_quoted_names(const struct search_query *q);
 
 /* Both are KV_ETOOBIG, with err_text(). */
 static inline int search_refuse_conditions(void)

@@ -37,13 +37,8 @@ int restore_raise_floor(struct restore *r, uint64_t floor)
 {
 	struct request req = {.op = OP_RAISE_FLOOR, .floor = floor};
 	struct reply reply;
-	int code = client_ask(r->db, &req, &reply);
 
-	if (reply.code == KV_EDATA || reply.code == KV_EPROTO)
-		return err_set(KV_EUNREACHABLE,
-			       "cannot raise the token floor: a server runs an "
-			       "older release; upgrade every node");
-	return code;
+	return client_ask(r->db, &req, &reply);
 }
 
 int restore_check_types(struct restore *r, struct slice key)
@@ -68,8 +63,8 @@ int restore_check_types(struct restore *r, struct slice key)
 		return err_set(
 			KV_EUSAGE,
 			"the dump has collections, and this store supports "
-			"only string values: it is a masterless cluster, in "
-			"Ceph, or of an older release");
+			"only string values: it is a masterless cluster, or "
+			"in Ceph");
 	return code == KV_ECONDITION || code == KV_EDAMAGED ? 0 : code;
 }
 
@@ -188,7 +183,7 @@ static int write_per_tag(struct restore *r, const struct request *req,
 	return code;
 }
 
-/* Older releases refuse per_tag: it is sent only to a server that needs it. */
+/* Only a store that refuses the atomic write needs the checks of per_tag. */
 int restore_write(struct restore *r, struct request *req, struct reply *reply)
 {
 	req->per_tag = false;
@@ -318,8 +313,6 @@ static int store_jobs(struct restore *r, struct change *jobs, size_t n)
 		return code != 0 ? code
 				 : store_jobs(r, jobs + first, n - first);
 	}
-	if (code == KV_EDATA)
-		return lock_refuse_old_server("restore a delayed job");
 	if (!is_refused)
 		return code;
 	req.op = OP_BULK_SET;
@@ -359,7 +352,7 @@ int restore_store(struct restore *r, struct request *req, struct reply *reply)
 	assert(next == n && others.nchanges == n - delayed);
 	if (others.nchanges == 0)
 		others.op = OP_DELETE;
-	/* An older server refuses the jobs. A replacement would delete them. */
+	/* A replacement would delete the jobs, so it comes first. */
 	if (others.has_range)
 		code = store_records(r, &others, reply);
 	if (code == 0)

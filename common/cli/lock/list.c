@@ -109,10 +109,6 @@ int lock_list(kv *db, struct slice prefix, struct buf *out)
 	struct buf last;
 	int damage = 0, r = client_ask(db, &req, &reply);
 
-	if (r == KV_EDATA) { /* an older server has no pages */
-		req.range.limit = 0;
-		r = client_ask(db, &req, &reply);
-	}
 	buf_init(&last);
 	while (r == 0 && print_page(db, &reply, &last, out, &damage) != 0 &&
 	       reply.nitems == req.range.limit) {
@@ -374,7 +370,5 @@ int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, struct out *out)
 		r = print_jobs(&l, page.items + seen, page.nitems - seen);
 	}
 	arena_release(&memory);
-	if (r == KV_EDATA)
-		return lock_refuse_old_server("list the states of jobs");
 	return r != 0 ? r : l.result;
 }

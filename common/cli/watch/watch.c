@@ -255,10 +255,6 @@ static int read_history(kv *db, struct kv_follow what, struct following *f)
 
 	what.after = "oldest";
 	r = subscribe(db, &what, f);
-	if (r == KV_EUSAGE) { /* release 0.4.0 */
-		what.after = "0";
-		r = subscribe(db, &what, f);
-	}
 	gap = f->gap;
 	if (r == 0 && gap != 0 && !f->is_current) {
 		what.after = NULL;

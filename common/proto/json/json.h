@@ -81,9 +81,6 @@ void json_request_write(struct buf *out, const struct request *req,
  */
 bool json_request_wants_progress(struct slice line);
 
-/* Removes "progress" from such a line. False: it has none. */
-bool json_request_drop_progress(struct buf *line);
-
 /*
  * Reads the reply to a request of kind `op`. An error that the server reports
  * is a success of this call, told by reply->code and reply->message. Fields

@@ -412,12 +412,3 @@ bool json_request_wants_progress(struct slice line)
 	       memmem(line.data, n, id, strlen(id)) == NULL &&
 	       memmem(line.data + line.len - n, n, id, strlen(id)) == NULL;
 }
-
-bool json_request_drop_progress(struct buf *line)
-{
-	if (!ends_with_progress(buf_slice(line)))
-		return false;
-	line->len -= strlen(progress_end);
-	LITERAL(line, "}\n");
-	return true;
-}

@@ -52,16 +52,6 @@ static int read_sentence(struct arena *a, const struct json_value *v,
 	return 0;
 }
 
-/* The first release sends only "ttl", which needs a clock even when the exact
- * expiry time was asked for. */
-static int read_expiry(const struct json_fields *f, uint64_t now_ms,
-		       uint64_t *expires_ms)
-{
-	if (now_ms == 0 && (f->have & FIELD_DEADLINE) == FIELD_BIT(FIELD_TTL))
-		now_ms = clock_wall_ms();
-	return json_field_ttl(f, now_ms, expires_ms);
-}
-
 static int read_summary(const struct json_fields *f, struct item *item)
 {
 	struct value_summary *s = arena_alloc(f->arena, 1, sizeof(*s));
@@ -129,7 +119,7 @@ static int read_item(struct answer *a, const struct json_fields *f,
 	if (code == 0)
 		code = json_field_version(f, FIELD_VERSION, &item->version);
 	if (code == 0)
-		code = read_expiry(f, a->now_ms, &item->expires_ms);
+		code = json_field_ttl(f, a->now_ms, &item->expires_ms);
 	a->reply->keys_only |= !json_field_given(f, FIELD_VALUE);
 	return code;
 }

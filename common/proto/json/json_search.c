@@ -90,7 +90,7 @@ static int read_where(const struct json_fields *f, struct search_query *q)
 static int read_filters(const struct json_fields *f, struct search_query *q)
 {
 	int code = json_field_given(f, FIELD_WHERE) ? read_where(f, q) : 0;
-	bool quoted_names; /* only there for older servers to refuse */
+	bool quoted_names; /* accepted, and has no effect */
 
 	if (code == 0)
 		code = json_field_bool(f, FIELD_QUOTED_NAMES, &quoted_names);
@@ -198,8 +198,6 @@ static void write_filters(struct buf *out, const struct search_query *q)
 		write_member(out, "count_by", q->count_by);
 	if (q->sum.data != NULL)
 		write_member(out, "sum", q->sum);
-	if (search_has_quoted_names(q))
-		LITERAL(out, ",\"quoted_names\":true");
 }
 
 void json_search_write(struct buf *out, const struct request *req)

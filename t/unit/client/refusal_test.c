@@ -77,72 +77,9 @@ static void failed_operations_have_their_causes(void)
 	}
 }
 
-static struct refusal classify(int code, const char *message)
+static enum cause classify(int code, const char *message)
 {
-	return refusal_of(&(struct reply){.code = code, .message = message});
-}
-
-/* The parser's refusal of the line, with `field` in place of the first name
- * that it quotes: what a server says that lacks this field. */
-static struct refusal unparsed(const char *line, const char *field)
-{
-	struct arena *arena = arena_new();
-	char message[ERR_TEXT_MAX];
-	const char *name;
-	struct request req;
-	struct slice id;
-	int r = json_request_parse(arena, slice_str(line), 0, &req, &id);
-
-	CHECK(r != 0);
-	arena_free(arena);
-	name = strchr(err_text(), '\'');
-	if (field == NULL || name == NULL)
-		return classify(r, err_text());
-	snprintf(message, sizeof(message), "%.*s'%s%s",
-		 (int)(name - err_text()), err_text(), field,
-		 strchr(name + 1, '\''));
-	return classify(r, message);
-}
-
-static struct refusal unknown(const char *field)
-{
-	return unparsed("{\"op\":\"scan\",\"x\":1}", field);
-}
-
-static void fields_that_an_older_server_lacks_have_their_causes(void)
-{
-	CHECK_INT(unknown("again").cause, CAUSE_LACKS_AGAIN);
-	CHECK_INT(unknown("progress").cause, CAUSE_LACKS_PROGRESS);
-	CHECK_INT(unknown("sizes").cause, CAUSE_LACKS_SIZES);
-	CHECK_INT(unknown("whole").cause, CAUSE_LACKS_WHOLE);
-	CHECK_INT(unknown("other").cause, CAUSE_NONE);
-	CHECK_INT(unparsed("{\"op\":\"ping\",\"by\":1}", "progress").cause,
-		  CAUSE_LIMITS_PROGRESS);
-}
-
-static void searches_that_an_older_server_lacks_are_named(void)
-{
-	static const char *const fields[] = {"field",	    "vector",	"where",
-					     "sort",	    "count_by", "sum",
-					     "quoted_names"};
-	const struct search_query query = {.kind = SEARCH_WORDS,
-					   .sort = slice_str("a[")};
-
-	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
-		CHECK(unknown(fields[i]).too_old_to != NULL);
-	CHECK(unknown("other").too_old_to == NULL);
-	CHECK_STR(unparsed("{\"op\":\"search_full_text\",\"query\":\"a\","
-			   "\"where\":[1]}",
-			   NULL)
-			  .too_old_to,
-		  "filter with alternatives");
-	CHECK_STR(unparsed("{\"op\":\"search_embedding\",\"query\":\"a\","
-			   "\"by\":1}",
-			   "offset")
-			  .too_old_to,
-		  "skip similar results");
-	CHECK_STR(classify(search_check_query(&query), err_text()).too_old_to,
-		  "sort by several members");
+	return refusal_cause(&(struct reply){.code = code, .message = message});
 }
 
 static void only_a_server_that_wants_tls_asks_for_it(void)
@@ -150,20 +87,18 @@ static void only_a_server_that_wants_tls_asks_for_it(void)
 	static struct hub hub;
 
 	hub.options.only_encrypted = true;
-	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)).cause,
+	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)),
 		  CAUSE_NEEDS_TLS);
-	CHECK_INT(classify(KV_EDATA, hub_refuses_far(&hub, false)).cause,
-		  CAUSE_NONE);
+	CHECK_INT(classify(KV_EDATA, hub_refuses_far(&hub, false)), CAUSE_NONE);
 	hub.options.only_near = true;
-	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)).cause,
-		  CAUSE_NONE);
-	CHECK_INT(classify(KV_EPERM, NULL).cause, CAUSE_NONE);
+	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)), CAUSE_NONE);
+	CHECK_INT(classify(KV_EPERM, NULL), CAUSE_NONE);
 }
 
 /* steer.bats gets this code and these words from both kinds of cluster. */
 static void a_change_of_members_may_lack_nodes(void)
 {
-	CHECK_INT(classify(KV_ECONDITION, "bring the others back first").cause,
+	CHECK_INT(classify(KV_ECONDITION, "bring the others back first"),
 		  CAUSE_NODES_DOWN);
 }
 
@@ -183,8 +118,6 @@ static void a_cause_lasts_as_long_as_its_text(void)
 }
 
 TEST_MAIN(T(failed_operations_have_their_causes),
-	  T(fields_that_an_older_server_lacks_have_their_causes),
-	  T(searches_that_an_older_server_lacks_are_named),
 	  T(only_a_server_that_wants_tls_asks_for_it),
 	  T(a_change_of_members_may_lack_nodes),
 	  T(a_cause_lasts_as_long_as_its_text))

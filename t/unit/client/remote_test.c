@@ -413,20 +413,6 @@ static void a_write_that_starts_over_for_ever_ends(void)
 	CHECK(server_stop(db) < 10);
 }
 
-static void the_first_release_gets_a_retry_without_the_mark(void)
-{
-	kv *db;
-
-	SERVER(HANG_UP,
-	       "{\"ok\":false,\"error\":\"BADREQUEST\","
-	       "\"message\":\"unknown field 'again'\"}\n",
-	       STORED);
-	db = cluster_client();
-	CHECK_INT(set(db), 0);
-	CHECK(strstr(server.last, "\"number\":1,\"progress\":true}") != NULL);
-	CHECK_INT(server_stop(db), 3);
-}
-
 /* Its kernel takes connections, and that is all. */
 static void a_node_that_hangs_is_left_before_it_has_a_request(void)
 {
@@ -666,56 +652,9 @@ static void silence_after_an_interim_reply_times_out(void)
 	CHECK_INT(server_stop(db), 1);
 }
 
-static void an_older_server_is_asked_for_progress_once(void)
-{
-	kv *db;
-
-	SERVER("{\"ok\":false,\"error\":\"BADREQUEST\",\"message\":"
-	       "\"unknown field 'progress'\"}\n",
-	       COUNTED, COUNTED);
-	db = client(5000);
-	CHECK_INT(count(db), 7);
-	CHECK_INT(count(db), 7);
-	CHECK_INT(server_stop(db), 3);
-	CHECK_STR(server.last, "{\"op\":\"count\"}");
-}
-
-static void release_0_5_is_asked_for_the_progress_of_ranges_only(void)
-{
-	kv *db;
-
-	SERVER("{\"ok\":false,\"error\":\"BADREQUEST\",\"message\":"
-	       "\"'progress' is not allowed in set\"}\n",
-	       STORED, STORED, COUNTED);
-	db = client(5000);
-	CHECK_INT(set(db), 0);
-	CHECK_INT(set(db), 0);
-	CHECK(strstr(server.last, "progress") == NULL);
-	CHECK_INT(count(db), 7);
-	CHECK(strstr(server.last, "progress") != NULL);
-	CHECK_INT(server_stop(db), 4);
-}
-
 #define UNKNOWN_FIELD                                                   \
 	"{\"ok\":false,\"error\":\"BADREQUEST\",\"message\":\"unknown " \
 	"field\"}\n"
-
-/* Releasing a job that is given up would have it run again. */
-static void an_older_server_releases_a_job_but_cannot_give_it_up(void)
-{
-	const struct client_lock job = {.name = slice_str("job"),
-					.holder = slice_str("me"),
-					.ttl_ms = 60000};
-	struct slice dead;
-	kv *db;
-
-	SERVER(UNKNOWN_FIELD, "{\"ok\":true,\"deleted\":1}\n", UNKNOWN_FIELD);
-	db = client(5000);
-	CHECK_INT(lock_fail_job(db, &job, 1, false, 0, &dead), 0);
-	CHECK_INT(lock_fail_job(db, &job, 1, true, 0, &dead), KV_EDATA);
-	CHECK(strstr(err_text(), "too old to give up") != NULL);
-	CHECK_INT(server_stop(db), 3);
-}
 
 static void a_scan_goes_on_after_an_empty_page(void)
 {
@@ -757,9 +696,6 @@ TEST_MAIN(T(the_interim_replies_of_retries_do_not_add_up),
 	  T(interim_replies_restart_the_timeout),
 	  T(interim_replies_may_come_with_the_final_one),
 	  T(silence_after_an_interim_reply_times_out),
-	  T(an_older_server_is_asked_for_progress_once),
-	  T(release_0_5_is_asked_for_the_progress_of_ranges_only),
-	  T(an_older_server_releases_a_job_but_cannot_give_it_up),
 	  T(a_scan_goes_on_after_an_empty_page),
 	  T(what_moves_may_take_longer_than_the_timeout),
 	  T(many_elements_may_take_longer_than_the_timeout),
@@ -775,7 +711,6 @@ TEST_MAIN(T(the_interim_replies_of_retries_do_not_add_up),
 	  T(a_cluster_is_told_that_a_write_comes_again),
 	  T(only_silence_counts_against_an_interrupted_write),
 	  T_FULL(a_write_that_starts_over_for_ever_ends),
-	  T(the_first_release_gets_a_retry_without_the_mark),
 	  T(a_node_that_hangs_is_left_before_it_has_a_request),
 	  T(a_write_that_nobody_can_tell_of_is_unknown_at_once),
 	  T(where_waiting_is_of_no_use_each_node_is_asked_once),
