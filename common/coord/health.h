@@ -11,8 +11,6 @@
 #include "peer/frame.h"
 #include "peer/health_state.h"
 
-#define PROTOCOL_HEALTH 8u /* older nodes ignore the frame, and send none */
-
 #define HEALTH_INTERVAL_MS 500u
 #define HEALTH_VALID_MS 2000u
 

@@ -59,15 +59,6 @@ static int keep_values(struct store_txn *x, struct change *changes, size_t n)
 	return x->txn.failed;
 }
 
-int store_admit_groups(const struct store *s)
-{
-	if (commit_has_format4(s))
-		return 0;
-	return err_set(KV_EPROTO,
-		       "cannot create a consumer group: a member may run an "
-		       "older release; upgrade and start every node");
-}
-
 int dimension_admit(struct store_txn *x, const struct request *req,
 		    struct vector_use use)
 {
@@ -107,9 +98,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 		return t->failed;
 	if (store_has_ttls(s) && t->progress != NULL && cold_check_writes(x))
 		return KV_EUNAVAILABLE;
-	r = t->uses_groups ? store_admit_groups(s) : 0;
-	if (r == 0 && store_is_partial(s))
-		r = demand_written(s, w);
+	r = store_is_partial(s) ? demand_written(s, w) : 0;
 	if (r == 0)
 		r = drop_idle(x);
 	if (r != 0 || w->n == 0)

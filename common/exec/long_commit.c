@@ -268,8 +268,6 @@ int long_commit(struct txn *t, const struct request *req, struct reply *reply)
 
 	assert(req == l->req && reply == &l->reply);
 	write_set_release(&t->writes);
-	if (r == 0 && t->uses_groups)
-		r = store_admit_groups(s);
 	if (r == 0 && (t->uses_types || t->has_vectors))
 		r = survey(&c);
 	if (r == 0 && t->uses_types && !l->is_bulk && t->writes.n > step)

@@ -156,7 +156,7 @@ bool txn_do_has_chunks(struct txn *t, size_t n)
 {
 	struct store *s = txn_of(t)->s;
 
-	return commit_has_format4(s) && store_admits_chunks(s, t->writes.n + n);
+	return !s->ident.registers && store_admits_chunks(s, t->writes.n + n);
 }
 
 bool txn_do_prefix_tombstone(struct txn *t, struct slice prefix, uint64_t keys,

@@ -211,8 +211,6 @@ int txn_do_snapshot(struct txn *t, const struct range *range,
 void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at);
 void txn_do_end_snapshot(struct txn *t, uint64_t id);
 
-/* KV_EPROTO unless all members of the cluster can read consumer groups. */
-MUST_CHECK int store_admit_groups(const struct store *s);
 /* dimension_check() and dimension_update() within a transaction. */
 MUST_CHECK int dimension_admit(struct store_txn *x, const struct request *req,
 			       struct vector_use use);

@@ -11,31 +11,16 @@
  * one number, the protocol. A node writes the one in its kv.raft, which it
  * raises when all members are known to read a higher one
  * (coord/primary/primary_handshake.c). It writes at least PROTOCOL_LOWEST, and
- * refuses peers that cannot read that. It reads the lower ones too: an older
- * release writes them until it has met all members.
+ * refuses peers that cannot read that. It reads the lower ones too: logs hold
+ * them, and a new node of 0.8.0 writes 6 until it has met all members.
  *
- *	3	before kv.raft had the number
- *	4	kv.raft has it, so that an older release leaves the node alone
- *	5	the log may hold a token floor (ops/floor.h), which a leader
- *		must apply
- *	6	the log may hold prefix tombstones (segment/prefix_tombstone.h),
- *		items and masterless changes may have vectors (txn/vector.h),
- *		large entries travel in pieces, forwarded requests name their
- *		client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP), and masterless
- *		nodes exchange their coverage;
- *		entries have commit times (segment/format.h), and the log may
- *		hold job states and refused retries; the Raft group of a
- *		masterless cluster serves locks; forwarded RESP commands may use
- *		collections, scripts, channels and databases; there are notices
- *	7	forwarded requests carry a fencing token (FORWARD_FENCED);
- *		a leader refuses a removed node with KV_ENOTFOUND; masterless
- *		nodes announce large batches (QUORUM_BUSY)
- *	8	a leader announces its protocol (FRAME_PROTOCOL); a sole founder
- *		draws half of the cluster ID at random (peer/members.h); nodes
- *		report their state (FRAME_HEALTH); a node's syncs may overlap
- *	9	the member list, kv.raft and hellos have the founding
- *		(coord/primary/primary_founding.c); nodes echo probes
- *		(peer/link_meter.h) and announce writes (QUORUM_WRITING)
+ *	3-6	kv.raft has the number from 4 on. The log may hold a token floor
+ *		from 5 on, and from 6 on prefix tombstones, vectors, commit
+ *		times and job states
+ *	7	forwarded requests carry a fencing token (FORWARD_FENCED)
+ *	8	nodes report their state (FRAME_HEALTH); syncs may overlap
+ *	9	the member list and kv.raft have the founding
+ *		(coord/primary/primary_founding.c)
  *	10	forwarded RESP commands have receipts (proto/resp/receipt.h)
  *	11	FRAME_HEALTH has a state, and a forwarded error its cause; a
  *		leader sends FRAME_SURVIVOR to learners
@@ -45,14 +30,8 @@
 
 #include "peer/members.h"
 
-#define PROTOCOL_LOWEST 6u
+#define PROTOCOL_LOWEST 10u
 #define PROTOCOL_HIGHEST 11u
-#define PROTOCOL_GROUPS 7u /* also bitmaps, HyperLogLogs and SLOWLOG */
-#define PROTOCOL_SHARED_SCRIPTS 7u
-#define PROTOCOL_OVERLAP 8u
-#define PROTOCOL_FOUNDING 9u
-#define PROTOCOL_WAIT 9u
-#define PROTOCOL_RECEIPTS 10u /* see proto/resp/receipt.h */
 #define PROTOCOL_SURVIVOR 11u
 
 enum frame_kind {
@@ -63,10 +42,10 @@ enum frame_kind {
 	 * request, marked as forwarded, and sends the other once the reply may
 	 * leave. */
 	FRAME_FORWARD = 4,
-	/* body: the reply, or an error message. Since protocol 8, that of a
-	 * bulk write's condition is followed by a NUL and the item's index in 8
-	 * bytes, which older nodes ignore. Since 11, one with an enum cause is
-	 * followed by a NUL and that, in 1 byte. */
+	/* body: the reply, or an error message. That of a bulk write's
+	 * condition is followed by a NUL and the item's index in 8 bytes. Since
+	 * protocol 11, one with an enum cause is followed by a NUL and that, in
+	 * 1 byte. */
 	FRAME_FORWARDED = 5,
 	/* The members list you with another directory id, as the leader of that
 	 * term knows. */
@@ -116,8 +95,6 @@ enum forward_protocol {
 
 /* Added to that in txn_call.protocol, and not sent. */
 #define FORWARD_IF_CONNECTED 0x200u /* dropped once its client has left */
-#define FORWARD_NEEDS_7 0x400u	    /* needs PROTOCOL_GROUPS */
-#define FORWARD_FLAGS (FORWARD_IF_CONNECTED | FORWARD_NEEDS_7)
 
 enum chunk_flags {
 	CHUNK_DONE = 1,	   /* the last piece */
@@ -230,7 +207,7 @@ struct peer_hello {
 	struct promise told; /* what the one that it is for once told it */
 	struct founding founding;
 	uint64_t created_ms; /* of its store; 0: unknown */
-	bool is_voter; /* by its own log; before PROTOCOL_FOUNDING, a guess */
+	bool is_voter;	     /* by its own log */
 };
 
 #endif

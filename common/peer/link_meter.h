@@ -12,8 +12,7 @@
  * connection stalls, as when all large packets are lost, the link is dead even
  * though the probes get through.
  *
- * A peer before protocol 9 sends no echoes. Nothing is ever in transit to it,
- * so its deadlines are fixed. The same holds for a NULL meter.
+ * With a NULL meter nothing is ever in transit, so deadlines are fixed.
  */
 #ifndef PEER_LINK_METER_H
 #define PEER_LINK_METER_H

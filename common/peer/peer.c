@@ -95,8 +95,6 @@ void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 	put_text(out, hello->name);
 	put_text(out, hello->address);
 	put_text(out, hello->to);
-	if (hello->protocol < PROTOCOL_FOUNDING)
-		return;
 	put_u64(out, hello->founding.id);
 	put_u64(out, hello->founding.time_ms);
 	put_u64(out, hello->created_ms);
@@ -192,9 +190,6 @@ int peer_hello_decode(struct peer_hello *hello, struct slice bytes)
 	    !take_text(&bytes, hello->address, MEMBER_ADDRESS_MAX) ||
 	    !take_text(&bytes, hello->to, MEMBER_NAME_MAX))
 		return err_set(KV_EDATA, "invalid peer handshake");
-	hello->is_voter = hello->established;
-	if (hello->protocol < PROTOCOL_FOUNDING)
-		return 0;
 	if (!take_u64(&bytes, &hello->founding.id) ||
 	    !take_u64(&bytes, &hello->founding.time_ms) ||
 	    !take_u64(&bytes, &hello->created_ms) || bytes.len == 0)
@@ -355,8 +350,7 @@ static int take_proof(struct peer_shake *shake, struct slice proof,
 		r = shake->ops->meet(shake->arg, &shake->other);
 	if (r == 0 && !shake->dials)
 		r = send_proof(shake, out);
-	else if (r == KV_ECONDITION && !shake->dials &&
-		 shake->other.protocol >= PROTOCOL_FOUNDING)
+	else if (r == KV_ECONDITION && !shake->dials)
 		(void)send_proof(shake, out);
 	return r;
 }

@@ -30,7 +30,6 @@ struct pipeline {
 	struct group *retired;	   /* its memory is for the next; or NULL */
 	struct store_flush *flush; /* the oldest under way; or NULL */
 	struct group *flushing;	   /* that of the newest */
-	bool may_overlap;	   /* see store_allow_overlap() */
 	bool drains;		   /* see store_drain_flushes() */
 	struct synced_ranges synced;
 	atomic_bool has_stepped; /* see store_flush_has_stepped() */

@@ -233,9 +233,6 @@ struct store_flush *store_flush_begin(struct store *s);
 /* Begins the next flush while others are under way, if it has `min_bytes` or
  * can grow no more. NULL: it has to wait for them. */
 struct store_flush *store_flush_overlap(struct store *s, size_t min_bytes);
-/* A node's flushes overlap only after this: 0.4.0, to which it may be
- * downgraded until then, would miscount their records after a power cut. */
-void store_allow_overlap(struct store *s);
 /* No flush overlaps until store_is_flushing() has been false. */
 void store_drain_flushes(struct store *s);
 void store_flush_run(struct store_flush *job);

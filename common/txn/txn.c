@@ -106,7 +106,6 @@ __attribute__((noinline)) static int check_types(struct txn *t,
 			 : 0;
 
 	t->uses_types = true;
-	t->uses_groups |= c->typed && head_has_groups(c->value);
 	if (r != 0 || !key_has_database(c->key))
 		return r;
 	return key_database(c->key, &name) == 0 ? key_refuse_system() : 0;

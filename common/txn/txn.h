@@ -151,7 +151,6 @@ struct txn {
 	bool paused;	  /* see txn_pause() */
 	bool has_vectors; /* a change with a vector was made */
 	bool uses_types;  /* ... a typed one, or one in a numbered database */
-	bool uses_groups; /* ... the head of a stream with consumer groups */
 	bool wrong_type;  /* see txn_refuse_type() */
 	bool indivisible; /* it has several operations */
 	bool keys_only;	  /* txn_here() may leave the value out */

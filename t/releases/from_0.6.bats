@@ -1,12 +1,8 @@
 #!/usr/bin/env bats
-# Release 0.6.0 and this one in one cluster, and on one directory.
-# shellcheck disable=SC2034 # shared with the files that are loaded
+# Release 0.6.0 can share a directory with this one, but not a cluster.
+# shellcheck disable=SC2034,SC2154 # shared with the files that are loaded
 
 # bats file_tags=full
-
-older_version=0.6.0
-older_protocol=9
-bulk=yes
 
 setup_file() {
 	load older
@@ -23,14 +19,46 @@ setup() {
 	need_older
 }
 
-@test "a Raft cluster is upgraded under small writes and large batches" {
-	upgrade
+# upgrade_at_once [OPTION...] - after a try with one node, which is undone.
+upgrade_at_once() {
+	local node
+
+	plan_cluster 3
+	for node in n1 n2 n3; do
+		start_older $node "$@"
+	done
+	await_leader n1
+	await_info n1 protocol 9
+	start_writer
+	await_writes
+
+	stop_node n1
+	start_node n1 "$@"
+	await_log n1 'release is too old'
+	await_log n2 'too new'
+	await_writes
+	stop_node n1
+	start_older n1 "$@"
+	await_leader n1
+
+	for node in n1 n2 n3; do
+		kill_node $node
+	done
+	start_node n1 "$@"
+	start_node n2 "$@"
+	await_writes
+	protocol=10 refuse_older "$@"
+	start_node n3 "$@"
+	await_info n3 protocol "$protocol"
 	check_writes
 }
 
-@test "a masterless cluster is upgraded under small writes and large batches" {
-	upgrade --mode masterless
-	check_writes
+@test "a Raft cluster refuses one upgraded node, and is upgraded at once" {
+	upgrade_at_once
+}
+
+@test "a masterless cluster refuses one upgraded node, and is upgraded at once" {
+	upgrade_at_once --mode masterless
 }
 
 @test "programs of both releases share a directory" {

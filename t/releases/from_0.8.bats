@@ -65,6 +65,33 @@ says() {
 	repair_mixed --mode masterless
 }
 
+# add_older [OPTION...] - a new node of 0.8.0 begins with protocol 6.
+add_older() {
+	plan_cluster 3
+	start_node n1 "$@"
+	start_node n2 "$@"
+	start_older n3 "$@"
+	await_leader n1
+	start_writer
+	await_writes
+	ports[n4]=$("$tests/socket" free 1)
+	PATH=$OLDER/build:$PATH spawn_node n4 --secret-file secret \
+		--port "${ports[n4]}" --join "$@"
+	kv-cluster add "n4=127.0.0.1:${ports[n4]}"
+	kv-set -a "127.0.0.1:${ports[n4]}" through n4
+	assert_equal "$(kv-get through)" n4
+	check_writes
+	eventually has_writes -a "127.0.0.1:${ports[n4]}" --stale-ok
+}
+
+@test "a node of 0.8.0 is added to a mixed Raft cluster" {
+	bulk='' add_older
+}
+
+@test "a node of 0.8.0 is added to a mixed masterless cluster" {
+	bulk='' add_older --mode masterless
+}
+
 @test "programs of both releases share a directory" {
 	share_directory
 }

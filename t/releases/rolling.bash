@@ -133,8 +133,7 @@ refuse_older() {
 	stop_node n1
 	run -65 env PATH="$OLDER/build:$PATH" kv-serve -d n1 --node n1 \
 		--members "$members" --secret-file secret "$@"
-	# 0.2.0 may refuse the store first, which has format 3 after a write.
-	assert_output --regexp "it (has|uses) protocol $protocol|has format version 3"
+	assert_output --partial "it uses protocol $protocol"
 	start_node n1 "$@"
 	await_writes
 }

@@ -212,7 +212,6 @@ bool workload_flush(struct workload *w)
 	bool ok = workload_writes(w, 2);
 	int r = 0;
 
-	store_allow_overlap(w->store);
 	o.nbegun = o.begun[0] != NULL;
 	while (o.nbegun + o.nran != 0) {
 		if (ok && more != 0 && workload_lot(w, 3) != 0) {

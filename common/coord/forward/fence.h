@@ -21,7 +21,6 @@
 /* An addition to enum forward_protocol. The body begins with the request's own
  * protocol (1 byte), the sender (8), the term (4) and the epoch (4). */
 #define FORWARD_FENCED 7u
-#define PROTOCOL_FENCES 7u
 
 /* A node is a new sender after each restart. */
 #define FENCE_SENDERS (4 * (size_t)MEMBERS_MAX)

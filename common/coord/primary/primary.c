@@ -714,12 +714,6 @@ static void primary_settle(struct primary *p)
 		primary_raise_protocol(p);
 		primary_announce_protocol(p);
 		primary_record_founding(p);
-		if (p->state.protocol >= PROTOCOL_LOWEST)
-			store_log_allow_format3(p->store);
-		if (p->state.protocol >= PROTOCOL_GROUPS)
-			store_log_allow_format4(p->store);
-		if (p->state.protocol >= PROTOCOL_OVERLAP)
-			store_allow_overlap(p->store);
 		/* Replies that are released can bring further requests. */
 		do {
 			primary_note_growth(p);

@@ -6,8 +6,8 @@
  * terms and indexes, and Raft would take them for one.
  *
  * So the first leader draws an identity, and writes it into the member list
- * with the time. A cluster that began before PROTOCOL_FOUNDING draws one when
- * it reaches that protocol. Each node copies the committed identity to kv.raft
+ * with the time. A cluster that began before protocol 9 draws one when it is
+ * upgraded. Each node copies the committed identity to kv.raft
  * and sends it in its hello, and nodes of different foundings get no link. If
  * either has no identity yet, their directory IDs separate them.
  *
@@ -45,8 +45,6 @@
 
 struct founding primary_draw_founding(const struct primary *p)
 {
-	if (p->state.protocol < PROTOCOL_FOUNDING)
-		return (struct founding){0};
 	return (struct founding){
 		.id = primary_mix(p->options.seed + p->state.dir_id) | 1,
 		.time_ms = MAX(p->events.wall_ms(p->events.arg),
@@ -108,7 +106,7 @@ void primary_record_founding(struct primary *p)
 		return;
 	own = primary_founding(p);
 	if (own.id == 0) {
-		if (p->core.leads && p->state.protocol >= PROTOCOL_FOUNDING)
+		if (p->core.leads)
 			propose_identity(p);
 		return;
 	}
@@ -117,7 +115,6 @@ void primary_record_founding(struct primary *p)
 		p->rivalry.link_epoch +=
 			differ(own, p->handshakes.list[i].founding);
 	p->state.founding = own;
-	p->state.protocol = MAX(p->state.protocol, PROTOCOL_FOUNDING);
 	(void)primary_save(p); /* or it takes no part */
 }
 
@@ -190,8 +187,7 @@ static void be_superseded(struct primary *p, const struct peer_hello *hello)
 	p->state.cluster_id = hello->cluster_id;
 	p->state.founding = hello->founding;
 	p->state.began = false;
-	p->state.protocol =
-		hello->founding.id != 0 ? PROTOCOL_FOUNDING : PROTOCOL_LOWEST;
+	p->state.protocol = PROTOCOL_LOWEST;
 	p->handshakes.announced = 0;
 	p->rivalry = (struct rivalry){.link_epoch = p->rivalry.link_epoch + 1};
 	primary_lose(

@@ -257,13 +257,9 @@ void primary_announce_protocol(struct primary *p)
 	if (!p->core.leads || p->now < p->handshakes.announce_ms)
 		return;
 	p->handshakes.announce_ms = p->now + ANNOUNCE_MS;
-	for (unsigned i = 0; i < list->n; i++) {
-		const struct handshake *met =
-			primary_handshake(p, list->list[i].name);
-
-		if (met != NULL && met->protocol >= PROTOCOL_ANNOUNCEMENTS)
+	for (unsigned i = 0; i < list->n; i++)
+		if (primary_handshake(p, list->list[i].name) != NULL)
 			(void)primary_send(p, list->list[i].id, &frame);
-	}
 }
 
 void primary_take_protocol(struct primary *p, const struct frame *f)

@@ -7,8 +7,6 @@
 
 #include "coord/primary/primary.h"
 
-#define PROTOCOL_ANNOUNCEMENTS 8u
-
 /* A node at the other end of a link. */
 struct handshake {
 	struct member member; /* as of the last time; its id may be 0 */

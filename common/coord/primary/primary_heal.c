@@ -500,8 +500,7 @@ void primary_heal_resume(struct primary *p)
  *
  * So is a node that has lost its directory, provided that this erases nothing.
  * Its disk may only be unmounted, so the learner is listed with the empty
- * directory, and no other is erased. A leader of protocol 7 cannot ensure that,
- * and ignores the request, which does not name the directory that it lists.
+ * directory, and no other is erased.
  */
 
 #define ASK_MS 500u

@@ -212,38 +212,14 @@ void primary_take_health(struct primary *p, const struct frame *f)
 	health_take(&p->health, f, p->now);
 }
 
-/* Of a node that sends no reports, only a leader knows more than its link. */
-static enum health_state infer_health(struct primary *p, const struct member *m)
-{
-	const struct members *peers = primary_peers(p);
-	const struct member *peer = members_find(peers, m->id);
-	struct raft_status status;
-
-	if (peer == NULL || p->health.unsent >> (peer - peers->list) & 1)
-		return HEALTH_UNREACHABLE;
-	if (primary_has_lost(p, m->id))
-		return HEALTH_LOST;
-	raft_status(p->core.raft, &status);
-	for (unsigned i = 0; p->core.leads && i < status.npeers; i++) {
-		if (status.peers[i].id == m->id && !status.peers[i].active)
-			return HEALTH_UNREACHABLE;
-		if (status.peers[i].id == m->id && status.peers[i].full)
-			return HEALTH_FULL;
-	}
-	return m->voter ? HEALTH_OK : HEALTH_LEARNING;
-}
-
 enum health_state primary_member_health(struct primary *p,
 					const struct member *m)
 {
-	const struct handshake *met = primary_handshake(p, m->name);
 	const struct health_report *report =
 		health_find(&p->health, m->name, p->now);
 
 	if (strcmp(m->name, p->options.node) == 0)
 		return own_health(p);
-	if (met != NULL && met->protocol < PROTOCOL_HEALTH)
-		return infer_health(p, m);
 	if (report == NULL)
 		return HEALTH_UNREACHABLE;
 	/* It has not heard yet that it is being repaired. */

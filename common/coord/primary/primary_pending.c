@@ -175,17 +175,6 @@ static uint64_t whom_to_ask(const struct primary *p)
 	return p->core.leader != p->state.id ? p->core.leader : 0;
 }
 
-/* This node may use an older protocol, until it has met all members. */
-static bool reads_fences(struct primary *p, uint64_t leader)
-{
-	const struct handshake *met;
-
-	if (primary_protocol(p) >= PROTOCOL_FENCES)
-		return true;
-	met = primary_handshake_of(p, leader);
-	return met != NULL && met->protocol >= PROTOCOL_FENCES;
-}
-
 /* A renewal may run twice, but not before its client's earlier requests. */
 static bool is_urgent(struct pending *w)
 {
@@ -203,9 +192,10 @@ static bool send_request(struct primary *p, struct pending *w)
 		.epoch = p->requests.epoch,
 	};
 	const struct request *req = w->task.req;
-	unsigned protocol = req->op == OP_COMMAND
-				    ? req->call->protocol & ~FORWARD_FLAGS
-				    : FORWARD_JSON;
+	unsigned protocol =
+		req->op == OP_COMMAND
+			? req->call->protocol & ~FORWARD_IF_CONNECTED
+			: FORWARD_JSON;
 	struct buf body = {0};
 	bool sent;
 
@@ -213,8 +203,7 @@ static bool send_request(struct primary *p, struct pending *w)
 		return primary_send(p, route(w)->leader, &frame);
 	frame.forward.protocol =
 		req->rights != NULL ? FORWARD_LIMITED : protocol;
-	if (reads_fences(p, route(w)->leader))
-		fence_wrap(&frame, &fence, &body);
+	fence_wrap(&frame, &fence, &body);
 	if (req->rights != NULL)
 		frame_put_rights(&body, protocol, req->rights->text);
 	if (req->op == OP_COMMAND)
@@ -229,31 +218,19 @@ static bool send_request(struct primary *p, struct pending *w)
 	return sent;
 }
 
-/* Why a command is not to be sent to that leader; NULL: it is. */
-static const struct reply *objection(struct primary *p, struct pending *w,
-				     uint64_t leader)
+/* Why a command is not to be sent; NULL: it is. */
+static const struct reply *objection(const struct request *req)
 {
 	static const struct reply gone = {
 		.code = KV_EUNAVAILABLE,
 		.message = "the connection is closing",
 	};
-	static const struct reply too_old = {
-		.code = KV_EPROTO,
-		.message = "the leader runs an older release, which lacks this "
-			   "command; upgrade every node",
-	};
-	const struct request *req = w->task.req;
 	unsigned flags = req->op == OP_COMMAND ? req->call->protocol : 0;
-	const struct handshake *met;
 
-	if (flags & FORWARD_IF_CONNECTED &&
-	    request_presence(req) != CLIENT_CONNECTED)
-		return &gone;
-	if (!(flags & FORWARD_NEEDS_7) || leader == p->state.id ||
-	    primary_protocol(p) >= PROTOCOL_GROUPS)
-		return NULL;
-	met = primary_handshake_of(p, leader);
-	return met != NULL && met->protocol < PROTOCOL_GROUPS ? &too_old : NULL;
+	return flags & FORWARD_IF_CONNECTED &&
+			       request_presence(req) != CLIENT_CONNECTED
+		       ? &gone
+		       : NULL;
 }
 
 static void await_reply(struct primary *p, struct pending *w)
@@ -266,7 +243,7 @@ static void await_reply(struct primary *p, struct pending *w)
 /* Every request that is not bound to this node starts here, each time. */
 static void forward(struct primary *p, struct pending *w, uint64_t leader)
 {
-	const struct reply *refusal = objection(p, w, leader);
+	const struct reply *refusal = objection(w->task.req);
 
 	route(w)->leader = leader;
 	route(w)->attempt = ++p->requests.last_attempt;

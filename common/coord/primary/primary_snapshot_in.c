@@ -41,8 +41,7 @@ struct import_job {
 	char why[ERR_TEXT_MAX];
 };
 
-/* Asks for enough pieces to fill the link. A source before protocol 9 keeps
- * only one, and has no round-trip time. */
+/* Asks for enough pieces to fill the link. */
 static bool ask(struct primary *p)
 {
 	struct snapshot_in *f = &p->fetch;

@@ -509,9 +509,6 @@ static void tick(struct replica *r, uint64_t now_ms)
 	quorum_tick_links(q);
 	remember_peers(q);
 	mind_damage(q, elapsed_ms);
-	if (q->store != NULL &&
-	    primary_protocol(q->group.primary) >= PROTOCOL_OVERLAP)
-		store_allow_overlap(q->store);
 	quorum_hear_out(q);
 	quorum_tick_rounds(q);
 	quorum_tick_stores(q);

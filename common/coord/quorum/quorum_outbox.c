@@ -142,7 +142,6 @@ static void drop_held(struct links *links, struct held *h)
 /* See QUORUM_BUSY and QUORUM_WRITING. */
 static void put_reports(struct quorum *q, struct buf *out)
 {
-	unsigned protocol = primary_protocol(q->group.primary);
 	struct links *links = &q->links;
 	uint64_t large = quorum_large_write(q), oldest = quorum_oldest_write(q);
 	bool busy;
@@ -154,10 +153,10 @@ static void put_reports(struct quorum *q, struct buf *out)
 		quorum_note_busy(q, q->group.self);
 	if (busy || oldest != 0)
 		quorum_note_writing(q, q->group.self, oldest);
-	if (busy && protocol >= QUORUM_PROTOCOL_BUSY)
+	if (busy)
 		quorum_end_message(
 			out, quorum_begin_message(out, QUORUM_BUSY, large));
-	if (oldest != 0 && protocol >= QUORUM_PROTOCOL_WRITING)
+	if (oldest != 0)
 		quorum_end_message(
 			out, quorum_begin_message(out, QUORUM_WRITING, oldest));
 }

@@ -122,8 +122,7 @@ static void adjust_window(struct quorum *q, const struct sweep_range *r,
 {
 	unsigned *window = &q->sweep.ranges.window;
 
-	if (r->has_pulled || r->answered != others_of(q) ||
-	    primary_protocol(q->group.primary) < QUORUM_PROTOCOL_WINDOW)
+	if (r->has_pulled || r->answered != others_of(q))
 		*window = 1;
 	else if (r->took_ms >= SLOW_TRIPS * rtt_ms)
 		*window = MAX(*window - 1, 1);

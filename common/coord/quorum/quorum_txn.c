@@ -416,9 +416,7 @@ bool quorum_txn_begin(struct txn_run *run)
 	if (q->store != NULL && run->memory.newest == NULL)
 		run->memory.budget = store_memory_budget(q->store);
 	txn_begin(&run->txn, &ops, &run->memory, q->group.dir_id, 0);
-	run->txn.lists_sizes =
-		run->req->wants_sizes &&
-		primary_protocol(q->group.primary) >= QUORUM_PROTOCOL_SIZES;
+	run->txn.lists_sizes = run->req->wants_sizes;
 	if (request_traits(run->req)->reads_only)
 		run->may_detach =
 			may_read_in_steps(op, run->req) ||

@@ -41,19 +41,14 @@ enum quorum_message {
 	QUORUM_CHECKED,
 	QUORUM_BEHIND, /* the sender needs a pass of anti-entropy */
 	QUORUM_SWEPT,  /* a pass has ended: its members (4), its fence (8) */
-	/* From QUORUM_PROTOCOL_BUSY on, with each heartbeat: the sender packs,
+	/* With each heartbeat: the sender packs,
 	 * sends or applies a large batch. The id is quorum_large_write(). */
 	QUORUM_BUSY,
-	/* From QUORUM_PROTOCOL_WRITING on, with each heartbeat. The id is
+	/* With each heartbeat. The id is
 	 * quorum_oldest_write(). */
 	QUORUM_WRITING,
 	QUORUM_MESSAGES
 };
-
-#define QUORUM_PROTOCOL_BUSY 7u
-#define QUORUM_PROTOCOL_WRITING 9u
-#define QUORUM_PROTOCOL_SIZES 9u  /* see page_goal.sizes */
-#define QUORUM_PROTOCOL_WINDOW 9u /* see quorum_ranges.h */
 
 enum quorum_answer {
 	QUORUM_SAME,	/* the tag that the asker has */

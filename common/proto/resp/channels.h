@@ -8,8 +8,7 @@
  * own event loop writes it out as fast as the client reads.
  *
  * A batch is a series of: length of the channel (4), of the text (4), both.
- * From PROTOCOL_SHARD_CHANNELS on, the top bit of the first marks a shard
- * channel.
+ * The top bit of the first marks a shard channel.
  *
  * Threads: inside the gate, unless a function says otherwise.
  */
@@ -29,8 +28,6 @@
 
 /* About the memory of a subscription, without its name. */
 #define INBOX_ENTRY_BYTES 256u
-
-#define PROTOCOL_SHARD_CHANNELS 8u
 
 /* Shard channels have names of their own, which no pattern matches. */
 enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARD, TOPIC_KINDS };

@@ -62,7 +62,6 @@ enum command_flags {
 	CMD_OTHER_DB = 1ULL << 34, /* its target may be in another database */
 	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys */
 	CMD_REPEATS = 1ULL << 36,  /* it obeys call.repeats */
-	CMD_NEEDS_7 = 1ULL << 37,  /* see GROUP_FIRST_OF_7 */
 	CMD_SHARDED = 1ULL << 38,  /* its channels are shard channels */
 	CMD_OWN_USER = 1ULL << 39, /* without admin, shows only its user */
 };
@@ -102,10 +101,7 @@ enum command_group {
 	GROUP_PUBSUB,
 	GROUP_CLUSTER,
 	GROUP_SENTINEL,
-	/* A leader before PROTOCOL_GROUPS knows neither the groups from here
-	 * on nor the commands with CMD_NEEDS_7. */
-	GROUP_FIRST_OF_7,
-	GROUP_BITMAP = GROUP_FIRST_OF_7,
+	GROUP_BITMAP,
 	GROUP_HYPERLOGLOG,
 };
 

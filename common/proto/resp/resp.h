@@ -47,7 +47,6 @@ struct resp_cluster_facts {
 	uint64_t appended; /* last entry in the log of a Raft leader */
 	unsigned majority; /* of the members that vote */
 	uint64_t term;
-	unsigned protocol; /* that all members of a Raft cluster speak; or 0 */
 	char self[MEMBER_ADDRESS_MAX + 1]; /* this node's address */
 	/* Other members that a leader is connected to. A follower knows only
 	 * that its leader has a majority. */

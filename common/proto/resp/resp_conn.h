@@ -167,9 +167,8 @@ struct resp_conn {
 	bool executes;	     /* its EXEC was submitted, and has not begun */
 	struct queued **queue;
 	size_t nqueued, queue_cap, queue_bytes;
-	size_t last_owner;   /* see struct queued */
-	bool shares_scripts; /* the leader understands KV.SCRIPT */
-	bool asks_receipt;   /* and KV.RECEIPT */
+	size_t last_owner; /* see struct queued */
+	bool asks_receipt; /* by KV.RECEIPT */
 	/* WATCH */
 	struct watched *watched;
 	size_t nwatched, watched_cap, watched_bytes;
@@ -305,8 +304,6 @@ void conn_unsubscribe(struct resp_conn *conn);
 /* cmd_tracking.c */
 void tracking_begin_command(const struct call *c);
 void conn_stop_tracking(struct resp_conn *conn);
-/* Whether every node that may run it writes receipts. */
-bool call_gets_receipt(const struct call *c);
 
 /* cmd_client.c */
 command_fn cmd_client_unblock;

@@ -94,7 +94,6 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 			facts->connected += is_linked(node, &members->list[i]);
 		return;
 	}
-	facts->protocol = MAX(primary_protocol(node->primary), PROTOCOL_LOWEST);
 	if (facts->leads) {
 		if (node->host.hub->store != NULL)
 			facts->appended = store_appended(node->host.hub->store);

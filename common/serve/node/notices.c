@@ -61,7 +61,7 @@ static void watch_isolation(struct notices *n)
 }
 
 /* Every node that knows repeats it, so it reaches those that restart, join or
- * are repaired, whichever node has died. Older releases ignore the frame. */
+ * are repaired, whichever node has died. */
 static void announce_readers(struct notices *n)
 {
 	if (n->hub->store == NULL || !store_has_readers(n->hub->store) ||

@@ -39,12 +39,6 @@ static inline bool commit_is_timed(const struct store *s)
 	return !s->ident.registers;
 }
 
-/* Whether all nodes can read store format 4. */
-static inline bool commit_has_format4(const struct store *s)
-{
-	return s->log != NULL ? s->log->format4 : !s->ident.registers;
-}
-
 /* No version up to this can be rolled back, and all are applied. */
 static inline uint64_t commit_version_settled(const struct store *s)
 {

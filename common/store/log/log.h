@@ -55,7 +55,6 @@ struct store_log {
 	bool no_clock;
 	uint64_t expiry_steps[2]; /* where the last two ended, oldest first */
 	bool held;		  /* see store_log_hold() */
-	bool format4;		  /* see store_log_allow_format4() */
 
 	/* Entries agreed+1 .. appended are pending[pending_head..+npending);
 	 * the undo of those that are applied, in order, is

@@ -210,13 +210,6 @@ void store_log_reveal(struct store *s);
  */
 int store_log_propose(struct store *s, const struct change *changes, size_t n);
 
-/* All members read format 3: new segments have it. A leader's entries
- * always have it. */
-void store_log_allow_format3(struct store *s);
-
-/* All members read format 4. */
-void store_log_allow_format4(struct store *s);
-
 /* While it is held, a leader logs neither expiry nor garbage collection. */
 void store_log_hold(struct store *s, bool held);
 

@@ -371,9 +371,9 @@ static int recover_found(struct store *s, struct found *found)
 
 	/* Replaying a replicated log needs all keys. */
 	assert(!s->duties.loads_lazily || !retention_replays(s));
-	/* A node may yet be downgraded: see store_log_allow_format3(). */
-	s->segs.format = s->ident.replicated || s->ident.registers
-				 ? s->ident.format
+	s->segs.format = s->ident.registers ? s->ident.format
+			 : s->ident.replicated
+				 ? MAX(s->ident.format, FORMAT_DEFAULT)
 				 : FORMAT_DEFAULT;
 	r = open_segments(s, found);
 	if (r == 0)

@@ -31,8 +31,7 @@ struct store_import {
 	uint64_t id;
 	uint64_t number; /* of the last segment */
 	uint64_t now_ms;
-	/* 2 until the first vector, because the node may yet be downgraded. */
-	unsigned format;
+	unsigned format;     /* the lowest that holds the items so far */
 	struct segment *seg; /* being written; NULL: none */
 	char *path;	     /* of its file */
 	struct segment_writer writer;

@@ -105,16 +105,6 @@ void store_log_hold(struct store *s, bool held)
 	s->log->held = held;
 }
 
-void store_log_allow_format3(struct store *s)
-{
-	s->segs.format = MAX(s->segs.format, FORMAT_3);
-}
-
-void store_log_allow_format4(struct store *s)
-{
-	s->log->format4 = true;
-}
-
 int store_log_propose(struct store *s, const struct change *changes, size_t n)
 {
 	if (commit_leads(s))

@@ -232,8 +232,7 @@ void compression_step(struct store *s)
 	if (!store_is_flushing(s))
 		heal_copies(s);
 	drop_unused(s);
-	if (collect_may_write(s) && !store_is_in_steps(s) &&
-	    (commit_is_local(s) || commit_has_format4(s)))
+	if (collect_may_write(s) && !store_is_in_steps(s))
 		write_due(s);
 }
 

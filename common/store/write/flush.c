@@ -167,9 +167,6 @@ struct store_flush *store_flush_overlap(struct store *s, size_t min_bytes)
 	unsigned n = 0;
 
 	assert(s->commit.flush != NULL);
-	if ((s->ident.replicated || s->ident.registers) &&
-	    !s->commit.may_overlap)
-		return NULL;
 	g = TAILQ_NEXT(s->commit.flushing, next);
 	if (g == NULL || !is_plain(s, g) || steps_are_in(s, g) ||
 	    (g->bytes.len < min_bytes && TAILQ_NEXT(g, next) == NULL))
@@ -196,11 +193,6 @@ struct store_flush *store_flush_overlap(struct store *s, size_t min_bytes)
 	}
 	s->commit.flushing = g;
 	return *end = job;
-}
-
-void store_allow_overlap(struct store *s)
-{
-	s->commit.may_overlap = true;
 }
 
 void store_drain_flushes(struct store *s)

@@ -379,23 +379,6 @@ static void a_write_on_a_lost_link_is_fenced_off_by_the_next(void)
 	finish();
 }
 
-/* As one that joins, or whose cluster is being upgraded. */
-static void a_node_fences_before_it_has_met_all_members(void)
-{
-	const struct fences *fences;
-	struct connection c;
-	uint64_t admitted;
-
-	begin_settled((struct sim_options){.members = 3});
-	fences = &sim_primary(net, leader())->requests.fences;
-	admitted = fences->clock;
-	connect_to(&c, follower(), 1);
-	sim_primary(net, c.node)->state.protocol = PROTOCOL_FENCES - 1;
-	CHECK_INT(outcome(send_write(&c)), 0);
-	CHECK_INT(fences->clock, admitted + 1);
-	finish();
-}
-
 static void an_unknown_write_from_an_earlier_term_is_fenced_off(void)
 {
 	struct connection c;
@@ -584,7 +567,6 @@ TEST_MAIN(T(replies_overtake_waiters_without_a_scan),
 	  T(a_numbered_write_is_not_retried_after_another_clients),
 	  T(an_unknown_write_in_the_leaders_queue_is_fenced_off),
 	  T(a_write_on_a_lost_link_is_fenced_off_by_the_next),
-	  T(a_node_fences_before_it_has_met_all_members),
 	  T(an_unknown_write_from_an_earlier_term_is_fenced_off),
 	  T(many_restarts_do_not_evict_a_busy_senders_epoch),
 	  T(pipelines_keep_their_order_under_random_faults))

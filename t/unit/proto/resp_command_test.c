@@ -577,50 +577,6 @@ static void hello_chooses_the_version(void)
 	finish();
 }
 
-static void report_protocol(void *protocol, struct resp_server_facts *facts)
-{
-	facts->cluster.clustered = true;
-	facts->cluster.protocol = *(unsigned *)protocol;
-}
-
-static void count_any_key(void *count, struct slice key)
-{
-	*(int *)count += key.len == 0;
-}
-
-/* A leader of release 0.6 cannot report which keys a script has read. */
-static void without_receipts_a_tracked_script_reads_any_key(void)
-{
-	static const struct resp_host_ops host = {.facts = report_protocol};
-
-	for (unsigned protocol = PROTOCOL_RECEIPTS - 1;
-	     protocol <= PROTOCOL_RECEIPTS; protocol++) {
-		struct feed f = {.input = slice_str("EVAL_RO x 0\n"),
-				 .max = 100};
-		bool is_old = protocol < PROTOCOL_RECEIPTS;
-		struct txn_call *clone;
-		struct buf sent = {0};
-		int any = 0;
-
-		fresh();
-		resp_shared_set_host(shared, &host, &protocol);
-		conn->tracking.mode = TRACKING_READS;
-		CHECK_INT(protocol_resp.feed(conn, &f), FEED_REQUEST);
-		CHECK(resp_each_cached_key(conn, count_any_key, &any));
-		CHECK_INT(any, is_old);
-		conn->tracking.receipt.ticket = 1;
-		clone = f.request.call->clone(f.request.call, &(size_t){0});
-		CHECK(clone != NULL);
-		clone->encode(clone, &sent);
-		/* The request for a receipt is two more words. */
-		CHECK(slice_has_prefix(buf_slice(&sent),
-				       slice_str(is_old ? "*3\r" : "*5\r")));
-		clone->free(clone);
-		buf_release(&sent);
-		finish();
-	}
-}
-
 static void replies_can_be_left_out(void)
 {
 	fresh();
@@ -1004,7 +960,6 @@ TEST_MAIN(T(what_is_set_is_got_also_after_opening_again),
 	  T(a_cursor_whose_key_is_gone_goes_on_or_is_refused),
 	  T(scan_leaves_expired_keys_out), T(every_key_may_be_the_random_one),
 	  T(hello_chooses_the_version), T(replies_can_be_left_out),
-	  T(without_receipts_a_tracked_script_reads_any_key),
 	  T(quit_and_broken_framing_end_the_connection),
 	  T(what_looks_like_http_is_not_answered),
 	  T(errors_of_the_store_are_told_in_redis_words),

@@ -307,7 +307,7 @@ static void some_flushes_have_to_wait(void)
 	stop();
 }
 
-static void a_node_overlaps_only_when_its_cluster_allows_it(void)
+static void a_node_overlaps_its_flushes(void)
 {
 	struct store_flush *a, *b;
 
@@ -321,8 +321,6 @@ static void a_node_overlaps_only_when_its_cluster_allows_it(void)
 	CHECK_INT(complete(flush_key("first")), 0);
 	a = flush_key("a");
 	CHECK_INT(set("b", "b"), 0);
-	CHECK(store_flush_overlap(s, 0) == NULL);
-	store_allow_overlap(s);
 	b = store_flush_overlap(s, 0);
 	CHECK(b != NULL);
 	CHECK_INT(complete(b), 0);
@@ -343,4 +341,4 @@ TEST_MAIN(T(flushes_take_effect_in_the_order_of_the_log),
 	  T(a_write_without_space_ends_the_file_if_others_follow),
 	  T(a_store_that_fails_rolls_back_only_what_has_no_flush),
 	  T(some_flushes_have_to_wait),
-	  T(a_node_overlaps_only_when_its_cluster_allows_it))
+	  T(a_node_overlaps_its_flushes))

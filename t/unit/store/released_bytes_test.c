@@ -321,7 +321,7 @@ static void the_raft_state_of_each_protocol(void)
 		};
 		struct simfs *disk = simfs_new(0);
 
-		if (p >= PROTOCOL_FOUNDING)
+		if (p >= 9)
 			state.founding = (struct founding){7, 8};
 		CHECK_INT(members_parse(&state.first, "a=h:1,b=h:2"), 0);
 		CHECK_INT(fs_mkdir(simfs_fs(disk), "s"), 0);
@@ -353,7 +353,7 @@ static void the_messages_between_nodes(void)
 		.id = 2,
 		.dir_id = 3,
 		.term = 4,
-		.protocol = 7,
+		.protocol = PROTOCOL_HIGHEST,
 		.name = "a",
 		.address = "h:1",
 		.to = "b",
@@ -378,7 +378,6 @@ static void the_messages_between_nodes(void)
 	quorum_put_change(&out, &c);
 	check_pinned("messages", PROTOCOL_HIGHEST);
 
-	hello.protocol = PROTOCOL_FOUNDING;
 	hello.is_voter = true;
 	hello.founding = members.founding = (struct founding){7, 8};
 	peer_hello_encode(&hello, &out);

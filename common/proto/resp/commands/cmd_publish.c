@@ -41,22 +41,12 @@ static void cmd_publish(struct call *c)
 	}
 }
 
-/* An older server would drop the rest of the batch, and only a Raft cluster
- * knows that it has none. */
 static bool can_spublish(struct call *c)
 {
-	struct resp_cluster_facts cluster;
-
-	call_cluster(c, &cluster);
-	if (!capability_has(c->conn->shared->can, CAN_TYPES))
-		resp_error(c->out, "ERR SPUBLISH requires a solo server or a "
-				   "Raft cluster; use PUBLISH");
-	else if (cluster.clustered &&
-		 cluster.protocol < PROTOCOL_SHARD_CHANNELS)
-		resp_error(c->out, "ERR a node runs an older release, which "
-				   "lacks SPUBLISH; upgrade every node");
-	else
+	if (capability_has(c->conn->shared->can, CAN_TYPES))
 		return true;
+	resp_error(c->out, "ERR SPUBLISH requires a solo server or a Raft "
+			   "cluster; use PUBLISH");
 	return false;
 }
 

@@ -87,7 +87,7 @@ static void cmd_slowlog_reset(struct call *c)
 	call_ok(c);
 }
 
-#define LOCAL (CMD_LOADING | CMD_STALE | CMD_LOCAL | CMD_NEEDS_7)
+#define LOCAL (CMD_LOADING | CMD_STALE | CMD_LOCAL)
 
 static const struct command slowlog_subcommands[] = {
 	KEYLESS("slowlog|get", cmd_slowlog_get, -2, LOCAL | CMD_ADMIN,

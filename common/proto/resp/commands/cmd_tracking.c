@@ -231,14 +231,6 @@ void cmd_client_trackinginfo(struct call *c)
 
 /* ---- the keys of a request ---- */
 
-bool call_gets_receipt(const struct call *c)
-{
-	struct resp_cluster_facts f;
-
-	call_cluster(c, &f);
-	return !f.clustered || f.protocol >= PROTOCOL_RECEIPTS;
-}
-
 bool resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn, void *arg)
 {
 	const struct call *c = &conn->request.call;
@@ -254,7 +246,5 @@ bool resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn, void *arg)
 		command_each_read_key(q->command, q->argv, q->argc, fn, arg);
 		has_script |= command_is_eval(q->command);
 	}
-	if (has_script && !call_gets_receipt(c))
-		fn(arg, slice_str(""));
 	return has_script;
 }

@@ -117,8 +117,8 @@ bool wait_prepare(struct call *c)
 	int64_t replicas;
 
 	call_cluster(c, &f);
-	if (f.protocol >= PROTOCOL_WAIT && !c->conn->multi &&
-	    int_from_text(c->argv[c->argc - 2], &replicas) &&
+	if (f.clustered && capability_has(c->conn->shared->can, CAN_TYPES) &&
+	    !c->conn->multi && int_from_text(c->argv[c->argc - 2], &replicas) &&
 	    replicas > assured(&f))
 		c->command = &blocking_wait;
 	return true;

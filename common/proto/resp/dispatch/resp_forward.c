@@ -209,25 +209,20 @@ static void write_mark(struct buf *out, uint64_t mark)
 	resp_bulk_str(out, digits);
 }
 
-static bool shares_script(const struct resp_conn *conn, const struct queued *q)
-{
-	return conn->shares_scripts && q->text_owner != 0;
-}
-
 static size_t count_queued(const struct resp_conn *conn, const struct queued *q)
 {
-	return count_words(q->db, q->argc) + (shares_script(conn, q) ? 2 : 0);
+	return count_words(q->db, q->argc) + (q->text_owner != 0 ? 2 : 0);
 }
 
 static void write_queued(struct buf *out, const struct resp_conn *conn,
 			 const struct queued *q)
 {
 	write_number(out, count_queued(conn, q));
-	if (shares_script(conn, q)) {
+	if (q->text_owner != 0) {
 		resp_bulk_str(out, SCRIPT_WORD);
 		write_number(out, q->text_owner);
 	}
-	write_words(out, q->db, q->argv, q->argc, shares_script(conn, q));
+	write_words(out, q->db, q->argv, q->argc, q->text_owner != 0);
 }
 
 static void begin_words(struct buf *out, const struct resp_conn *conn, size_t n)
@@ -425,34 +420,6 @@ static void free_clone(struct txn_call *base)
 	free(clone);
 }
 
-/* What a leader must know to understand it. */
-static unsigned needs_of(const struct command *command)
-{
-	if (command->group >= GROUP_FIRST_OF_7 || command->flags & CMD_NEEDS_7)
-		return FORWARD_NEEDS_7;
-	return 0;
-}
-
-static unsigned forward_flags(const struct call *c)
-{
-	unsigned flags = needs_of(c->command);
-
-	for (size_t i = 0; i < c->conn->nqueued; i++)
-		flags |= needs_of(c->conn->queue[i]->command);
-	return flags |
-	       (c->command->flags & CMD_BLOCKING ? FORWARD_IF_CONNECTED : 0);
-}
-
-static bool may_share_scripts(const struct call *c)
-{
-	struct resp_cluster_facts cluster;
-
-	if (c->conn->last_owner == 0 || !(c->command->flags & CMD_EXEC))
-		return c->conn->shares_scripts;
-	call_cluster(c, &cluster);
-	return cluster.protocol >= PROTOCOL_SHARED_SCRIPTS;
-}
-
 struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 {
 	const struct call *c = &((struct resp_request *)base)->call;
@@ -468,11 +435,9 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	clone->conn.readonly = c->conn->readonly;
 	clone->conn.is_sentinel = c->conn->is_sentinel;
 	clone->conn.is_clone = true;
-	clone->conn.shares_scripts = may_share_scripts(c);
 	clone->conn.attempt = c->conn->attempt;
 	clone->conn.tracking.receipt.ticket = c->conn->tracking.receipt.ticket;
-	clone->conn.asks_receipt =
-		c->conn->tracking.receipt.ticket != 0 && call_gets_receipt(c);
+	clone->conn.asks_receipt = c->conn->tracking.receipt.ticket != 0;
 	to = &clone->conn.request;
 	to->base = (struct txn_call){
 		.run = run_clone,
@@ -506,7 +471,8 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	to->call.argv = clone->words->argv;
 	to->call.argc = clone->words->argc;
 	to->call.db = c->command->flags & CMD_WATCH ? 0 : c->db;
-	to->base.protocol |= forward_flags(&to->call);
+	if (to->call.command->flags & CMD_BLOCKING)
+		to->base.protocol |= FORWARD_IF_CONNECTED;
 	return &to->base;
 }
 

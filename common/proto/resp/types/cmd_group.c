@@ -263,9 +263,9 @@ static void cmd_xgroup_delconsumer(struct call *c)
 		resp_integer(c->out, (int64_t)pending);
 }
 
-#define XGROUP(name, run, arity, flags, key_flags, since, summary)             \
-	COMMAND("xgroup|" name, run, arity, CMD_WRITE | CMD_NEEDS_7 | (flags), \
-		2, 2, 1, key_flags, GROUP_STREAM, since, "", summary, NULL)
+#define XGROUP(name, run, arity, flags, key_flags, since, summary)        \
+	COMMAND("xgroup|" name, run, arity, CMD_WRITE | (flags), 2, 2, 1, \
+		key_flags, GROUP_STREAM, since, "", summary, NULL)
 
 static const struct command xgroup_commands[] = {
 	XGROUP("create", cmd_xgroup_create, -5, CMD_GROWS, RW_INSERT, "5.0.0",
@@ -276,16 +276,15 @@ static const struct command xgroup_commands[] = {
 	       "Delete a consumer with its pending entries"),
 	XGROUP("destroy", cmd_xgroup_destroy, 4, 0, RW_DELETE, "5.0.0",
 	       "Delete a consumer group"),
-	KEYLESS("xgroup|help", cmd_help, 2,
-		CMD_LOADING | CMD_STALE | CMD_LOCAL | CMD_NEEDS_7, GROUP_STREAM,
-		"5.0.0", "", "List the subcommands",
+	KEYLESS("xgroup|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
+		GROUP_STREAM, "5.0.0", "", "List the subcommands",
 		"the wording differs from Redis"),
 	XGROUP("setid", cmd_xgroup_setid, -5, 0, RW_UPDATE, "5.0.0",
 	       "Set the last ID that a group has delivered"),
 	COMMANDS_END,
 };
 
-#define UPDATES (CMD_WRITE | CMD_FAST | CMD_NEEDS_7)
+#define UPDATES (CMD_WRITE | CMD_FAST)
 
 const struct command group_commands[] = {
 	COMMAND("xack", cmd_xack, -4, UPDATES, 1, 1, 1, RW_UPDATE, GROUP_STREAM,
@@ -298,12 +297,11 @@ const struct command group_commands[] = {
 		"Take over given pending entries", NULL),
 	CONTAINER("xgroup", -2, GROUP_STREAM, "5.0.0", "Manage consumer groups",
 		  xgroup_commands, ""),
-	COMMAND("xpending", cmd_xpending, -3, CMD_READ | CMD_NEEDS_7, 1, 1, 1,
-		RO_ACCESS, GROUP_STREAM, "5.0.0", "nondeterministic_output",
+	COMMAND("xpending", cmd_xpending, -3, CMD_READ, 1, 1, 1, RO_ACCESS,
+		GROUP_STREAM, "5.0.0", "nondeterministic_output",
 		"List or count the pending entries", NULL),
-	COMMAND("xreadgroup", cmd_xreadgroup, -7,
-		CMD_WRITE | CMD_BLOCKING | CMD_NEEDS_7, 0, 0, 0, RO_ACCESS,
-		GROUP_STREAM, "5.0.0", "",
+	COMMAND("xreadgroup", cmd_xreadgroup, -7, CMD_WRITE | CMD_BLOCKING, 0,
+		0, 0, RO_ACCESS, GROUP_STREAM, "5.0.0", "",
 		"Deliver or wait for entries, as a consumer of a group", NULL,
 		.keys_counted_at = KEYS_AFTER_GROUP),
 	COMMANDS_END,

@@ -325,9 +325,8 @@ static void cmd_xsetid(struct call *c)
 }
 
 static const struct command xinfo_commands[] = {
-	COMMAND("xinfo|consumers", cmd_xinfo_consumers, 4,
-		CMD_READ | CMD_NEEDS_7, 2, 2, 1, RO_ACCESS, GROUP_STREAM,
-		"5.0.0", "nondeterministic_output",
+	COMMAND("xinfo|consumers", cmd_xinfo_consumers, 4, CMD_READ, 2, 2, 1,
+		RO_ACCESS, GROUP_STREAM, "5.0.0", "nondeterministic_output",
 		"List the consumers of a group", NULL),
 	COMMAND("xinfo|groups", cmd_xinfo_groups, 3, CMD_READ, 2, 2, 1,
 		RO_ACCESS, GROUP_STREAM, "5.0.0", "",
