@@ -171,7 +171,7 @@ static void add_common_options(struct options *o, struct bench *b)
 		 .number = &plan->duration_ms, .unit = OPTION_SECONDS, .min = 1,
 		 .commands = "load tour"},
 		{"seed", 's', "N", "random seed, to repeat a run",
-		 .number = &plan->seed, .abbreviation = 2},
+		 .number = &plan->seed},
 		{"json", 'j', NULL, "print one JSON object", .take = take_json,
 		 .commands = "load tour"},
 		{"csv", 0, NULL, "print a row for each measurement",

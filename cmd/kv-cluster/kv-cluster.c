@@ -113,7 +113,7 @@ static void add_options(struct options *o, struct cluster_job *job)
 		{"dir", 'd', "DIR",
 		 "the local cluster's directory ($KV_DIR, $KV_CLUSTER or "
 		 "cluster_data)",
-		 .text = &job->dir, .abbreviation = 1},
+		 .text = &job->dir},
 		{"addr", 'a', "ADDR",
 		 "cluster nodes: HOST:PORT[,HOST:PORT...] ($KV_ADDR)",
 		 .text = &job->address},

@@ -58,7 +58,7 @@ static void tell_failure(const struct crashtest *job, uint64_t seed,
 		"%" PRIu64 " --steps %" PRIu64,
 		job->solo	  ? "solo"
 		: job->masterless ? "masterless"
-				  : "primary",
+				  : "raft",
 		seed, job->steps);
 	if (job->nodes != 0)
 		fprintf(stderr, " --nodes %" PRIu64, job->nodes);

@@ -41,8 +41,7 @@ static void add_options(struct options *o, struct job *job)
 {
 	const struct option_row rows[] = {
 		{"prefix", 'p', "P", "delete all keys that begin with P",
-		 .given = &job->req.has_range, .slice = &job->req.range.prefix,
-		 .abbreviation = 1},
+		 .given = &job->req.has_range, .slice = &job->req.range.prefix},
 		{"keys-from", 0, "FILE",
 		 "delete the keys in FILE ('-': standard input)",
 		 .text = &job->file, .reads_input = true},
@@ -60,9 +59,9 @@ static void add_options(struct options *o, struct job *job)
 		 .number = &job->chunk, .min = 1, .max = DELETE_CHUNK_MAX},
 		{"force", 'f', NULL,
 		 "do not prompt, and allow an empty P (every key)",
-		 .given = &job->force, .abbreviation = 1},
+		 .given = &job->force},
 		{"count", 'c', NULL, "print the number of keys deleted",
-		 .given = &job->count, .abbreviation = 1},
+		 .given = &job->count},
 		{"per-tag", 0, NULL,
 		 "in Ceph: atomic only within each hash tag",
 		 .given = &job->req.per_tag},

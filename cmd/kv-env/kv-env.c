@@ -114,7 +114,6 @@ int main(int argc, char **argv)
 {
 	struct job job = {
 		.where.read_only = true,
-		.environment.skips_folders = true,
 		.supervision = {&job.environment, read_variables, &job,
 				.interval_ms = 1000, .grace_ms = 10000},
 	};

@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "cli/database.h"
 #include "cli/dump.h"
-#include "cli/env/environment.h"
 #include "cli/options.h"
 #include "cli/print.h"
 #include "client/client.h"
@@ -37,54 +36,15 @@ struct job {
 	struct record_choice formats;
 	bool has_range, count, dump, print_version, print_ttl, print_lag;
 	bool formatted; /* a record even if it is one key's */
-	bool follow, once, env, redis;
+	bool redis;
 	bool waits;
 	uint64_t wait_ms;
 	bool reads_keys; /* from standard input */
 	struct database database;
-	struct environment environment;
-	const char *after, *state, *fallback;
-	char **command; /* ends with NULL */
-	int status;	/* of the command, if it ended us */
+	const char *fallback;
 	char **keys;
 	size_t nkeys;
 };
-
-static int take_allowed(void *context, const char *name)
-{
-	return environment_allow(&((struct job *)context)->environment, name);
-}
-
-static void add_older_options(struct options *o, struct job *job)
-{
-	const struct option_row rows[] = {
-		{"env", 0, NULL,
-		 "print the keys under P as variables; see kv-env",
-		 .given = &job->env},
-		{"allow", 0, "NAME",
-		 "with --env: let a key set a protected variable",
-		 .take = take_allowed, .repeats = true},
-		{"follow", 0, NULL,
-		 "print the records, then changes; see kv-watch",
-		 .given = &job->follow},
-		{"once", 0, NULL, "with --follow: exit when caught up",
-		 .given = &job->once},
-		{"after", 0, "N", "only changes after position N, or 'now'",
-		 .text = &job->after},
-		{"state", 0, "FILE",
-		 "resume from the position in FILE, and update it",
-		 .text = &job->state},
-		{"exec", 0, "COMMAND...",
-		 "run COMMAND for changes, or with the variables; must be the "
-		 "last option",
-		 .rest = &job->command, .abbreviation = 1},
-		{0},
-	};
-
-	options_add(o, rows, job);
-	options_supersede(o, "follow once after state exec", "kv-watch");
-	options_supersede(o, "env allow", "kv-env");
-}
 
 static void add_options(struct options *o, struct job *job)
 {
@@ -99,13 +59,13 @@ static void add_options(struct options *o, struct job *job)
 		{"values", 'v', NULL, "print values only, unescaped",
 		 .given = &job->printer.values_only},
 		{"count", 'c', NULL, "print the number of keys",
-		 .given = &job->count, .abbreviation = 1},
+		 .given = &job->count},
 		{"limit", 'n', "N", "at most N records",
 		 .number = &job->range.limit, .min = 1},
 		{"reverse", 'r', NULL, "in descending key order",
-		 .given = &job->range.reverse, .abbreviation = 2},
+		 .given = &job->range.reverse},
 		{"with-key", 'H', NULL, "print a record even for a single KEY",
-		 .given = &job->formatted, .abbreviation = 1},
+		 .given = &job->formatted},
 		{"json", 'j', NULL, "print one JSON object per line",
 		 .given = &job->formats.json},
 		{"null", '0', NULL, "print KEY NUL VALUE NUL, unescaped",
@@ -136,7 +96,7 @@ static void add_options(struct options *o, struct job *job)
 		 .given = &job->print_version},
 		{"stale-ok", 0, NULL,
 		 "allow a stale read from any cluster node",
-		 .given = &job->where.stale_ok, .abbreviation = 1},
+		 .given = &job->where.stale_ok},
 		{"print-lag", 0, NULL,
 		 "report the replication lag of a stale read",
 		 .given = &job->print_lag},
@@ -144,7 +104,6 @@ static void add_options(struct options *o, struct job *job)
 	};
 
 	options_add(o, rows, job);
-	add_older_options(o, job);
 	options_add_database(o, &job->database);
 	options_add_client(o, &job->where, NULL);
 }
@@ -183,63 +142,18 @@ static int choose_output(struct job *job, const struct options *o)
 		return err_set(KV_EUSAGE, "--values cannot be combined with "
 					  "--keys, --json or --csv");
 	if ((p->values_only || f->csv) &&
-	    (job->count || job->dump || job->follow || job->print_version ||
-	     job->print_ttl))
+	    (job->count || job->dump || job->print_version || job->print_ttl))
 		return err_set(KV_EUSAGE,
 			       "--values and --csv cannot be combined with "
-			       "--count, --dump, --follow or --print-...");
+			       "--count, --dump or --print-...");
 	return record_choose_format(f, &p->format);
-}
-
-static int check_follow(const struct job *job)
-{
-	if (!job->follow)
-		return job->once
-			       ? err_set(KV_EUSAGE, "--once requires --follow")
-			       : 0;
-	if (job->nkeys != 0 || job->range.from.len != 0 ||
-	    job->range.to.len != 0 || job->range.reverse ||
-	    job->range.keys_only || job->count || job->dump ||
-	    job->print_version || job->print_ttl || job->where.stale_ok ||
-	    job->printer.format == RECORD_NUL)
-		return err_set(
-			KV_EUSAGE,
-			"--follow can be combined only with --prefix, "
-			"--once, --after, --state, --limit, --json and --exec");
-	return 0;
-}
-
-static int check_env(const struct job *job)
-{
-	if (!job->env)
-		return job->environment.allowed.len == 0
-			       ? 0
-			       : err_set(KV_EUSAGE, "--allow requires --env");
-	if (job->nkeys != 0)
-		return err_set(KV_EUSAGE,
-			       "unexpected argument '%s': --env takes --prefix "
-			       "P, and a command after --exec",
-			       job->keys[0]);
-	if (job->range.from.len != 0 || job->range.to.len != 0 ||
-	    job->range.reverse || job->range.limit != 0 || job->formatted ||
-	    job->count || job->dump || job->follow)
-		return err_set(KV_EUSAGE,
-			       "--env can be combined only with --prefix, "
-			       "--allow, --stale-ok and --exec");
-	return job->has_range ? environment_check_prefix(job->range.prefix)
-			      : err_set(KV_EUSAGE, "--env requires --prefix");
 }
 
 /* What goes with what. --keys and --count alone mean the whole store. */
 static int check_options(struct job *job)
 {
-	if (!job->follow && (job->after != NULL || job->state != NULL ||
-			     (job->command != NULL && !job->env)))
-		return err_set(KV_EUSAGE,
-			       "--after, --state and --exec require --follow; "
-			       "--exec also works with --env");
 	if (job->nkeys == 0 &&
-	    (job->range.keys_only || job->count || job->dump || job->follow))
+	    (job->range.keys_only || job->count || job->dump))
 		job->has_range = true;
 	if (job->nkeys == 0 && !job->has_range)
 		return err_set(KV_EUSAGE, "missing KEY, --prefix or --range");
@@ -277,16 +191,14 @@ static int check_options(struct job *job)
 	if (job->redis && (!job->dump || job->formatted))
 		return err_set(KV_EUSAGE,
 			       "--redis requires --dump and no other format");
-	return check_follow(job);
+	return 0;
 }
 
 static int select_database(struct job *job)
 {
 	int r = 0;
 
-	if (job->follow || job->env)
-		r = database_prefix_of(&job->database, &job->range.prefix);
-	else if (job->has_range)
+	if (job->has_range)
 		r = database_range(&job->database, &job->range);
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = database_key(&job->database, &job->keys[i]);
@@ -294,24 +206,6 @@ static int select_database(struct job *job)
 	if (database_is_0(&job->database))
 		job->printer.scan_flags = SCAN_DATABASE_0;
 	return r;
-}
-
-static int follow(struct job *job)
-{
-	const struct follow_job changes = {
-		.what = {.prefix = job->range.prefix.data,
-			 .prefix_len = job->range.prefix.len,
-			 .after = job->after},
-		.limit = job->range.limit,
-		.json = job->printer.format == RECORD_JSON,
-		.once = job->once,
-		.hides_database = job->database.chosen,
-		.state = job->state,
-		.command = job->command,
-	};
-
-	return follow_changes(&job->where, &changes, &job->printer.out,
-			      &job->status);
 }
 
 static void print_lag(struct client_lag lag)
@@ -348,7 +242,7 @@ static bool shows_progress(const struct job *job)
 {
 	struct stat st;
 
-	if (job->env || !job->has_range)
+	if (!job->has_range)
 		return false;
 	if (job->count || job->dump)
 		return job->count || !isatty(STDOUT_FILENO);
@@ -393,9 +287,6 @@ static int run(struct job *job)
 			       shows_progress(job) ? STDERR_FILENO : -1);
 	if (job->reads_keys)
 		r = print_listed(p, &job->where, job->database.number);
-	else if (job->env)
-		r = environment_read(&job->environment, p->db,
-				     &job->range.prefix, 1);
 	else if (job->count)
 		r = print_count(p, &job->range);
 	else if (job->redis)
@@ -453,22 +344,15 @@ int main(int argc, char **argv)
 	options_parse(&o, argc, argv);
 	r = choose_output(&job, &o);
 	if (r == 0)
-		r = check_env(&job);
-	if (r == 0)
 		r = check_options(&job);
 	if (r == 0)
 		r = select_database(&job);
 	out_init(out, STDOUT_FILENO, "standard output");
 	if (r != 0)
 		r = options_fail(&o, r);
-	else if (job.env)
-		r = environment_use(&job.environment, run(&job), job.command,
-				    out);
-	else if (job.waits)
-		r = program_end(out, wait_and_run(&job));
 	else
-		r = program_end(out, job.follow ? follow(&job) : run(&job));
-	environment_release(&job.environment);
+		r = program_end(out,
+				job.waits ? wait_and_run(&job) : run(&job));
 	arena_release(&job.database.memory);
-	return job.status != 0 ? job.status : r;
+	return r;
 }

@@ -19,7 +19,7 @@
 
 struct job {
 	struct holder holder;
-	bool each, list, json, release;
+	bool list, json, release;
 	char *shell[4]; /* the command, with -c */
 };
 
@@ -50,8 +50,6 @@ static void add_options(struct options *o, struct job *job)
 		 "with --list: locks and jobs as JSON, with state, attempts, "
 		 "last exit status and next try",
 		 .given = &job->json},
-		{"each", 0, "PREFIX", "run COMMAND for each job; see kv-queue",
-		 .given = &job->each, .slice = &h->queue.prefix},
 		{0},
 	};
 
@@ -59,7 +57,6 @@ static void add_options(struct options *o, struct job *job)
 	holder_add_options(o, h, false);
 	options_add_client(o, &h->where,
 			   "store directory; a server starts on demand");
-	options_supersede(o, "each parallel tries dead drain", "kv-queue");
 }
 
 static int list(const struct job *job, const char *prefix)
@@ -98,37 +95,28 @@ static int use_shell(struct job *job, size_t n, char **operands)
 static int check_options(struct job *job, size_t n, char **operands)
 {
 	struct holder *h = &job->holder;
-	bool dashes = !job->each && n > 1 && strcmp(operands[1], "--") == 0;
+	bool dashes = n > 1 && strcmp(operands[1], "--") == 0;
 	const char *why = NULL;
 
-	if (job->each && h->queue.prefix.len == 0)
-		why = "--each requires a non-empty prefix";
-	else if (job->list && job->each)
-		why = "--list and --each are mutually exclusive";
-	else if (job->release && (job->list || job->each || h->hold_ms != 0 ||
-				  h->queue.endless))
-		why = "--release cannot be combined with --list, --each, "
-		      "--hold or --wait";
+	if (job->release && (job->list || h->hold_ms != 0 || h->queue.endless))
+		why = "--release cannot be combined with --list, --hold or "
+		      "--wait";
 	else if (job->release && n > 1)
 		why = "--release takes one NAME and no COMMAND";
 	else if (job->list && n > 1)
 		why = "--list takes at most one PREFIX";
-	else if (!job->each && h->queue.endless && h->wait_ms == UINT64_MAX)
-		why = "--wait requires SECONDS, except with --each";
-	else if (!job->list && n - dashes < (job->each || job->release ? 1 : 2))
-		why = n == 0 && !job->each ? "missing NAME" : "missing COMMAND";
+	else if (h->queue.endless && h->wait_ms == UINT64_MAX)
+		why = "--wait requires SECONDS";
+	else if (!job->list && n - dashes < (job->release ? 1 : 2))
+		why = n == 0 ? "missing NAME" : "missing COMMAND";
 	else if (job->json && !job->list)
 		why = "--json requires --list";
-	else if (h->has_worker_option && !job->each)
-		why = "--parallel, --tries, --dead and --drain require --each";
-	else if (h->hold_ms != 0 && (job->each || job->list))
-		why = "--hold cannot be combined with --each or --list";
-	else if (h->foreground && job->each)
-		why = "--foreground cannot be combined with --each";
+	else if (h->hold_ms != 0 && job->list)
+		why = "--hold cannot be combined with --list";
 	if (why != NULL)
 		return err_set(KV_EUSAGE, "%s", why);
-	h->argv = operands + !job->each + dashes;
-	if (job->list || job->each)
+	h->argv = operands + 1 + dashes;
+	if (job->list)
 		return 0;
 	if (n > 1 && (strcmp(operands[1], "-c") == 0 ||
 		      strcmp(operands[1], "--command") == 0))
@@ -159,9 +147,6 @@ int main(int argc, char **argv)
 		return program_fail(r);
 	if (job.list)
 		return list(&job, o.operands[0]);
-	if (job.each)
-		h->lock.queue = &h->queue;
-	else
-		h->lock.name = slice_str(o.operands[0]);
+	h->lock.name = slice_str(o.operands[0]);
 	return job.release ? holder_end_hold(h) : holder_run(h);
 }

@@ -211,7 +211,7 @@ static void add_options(struct options *o, struct job *job)
 		{"lease", 0, "SECONDS",
 		 "a job is free this long after its worker's last renewal (10)",
 		 .number = &h->lock.ttl_ms, .unit = OPTION_SECONDS, .min = 1000,
-		 .abbreviation = 1, .commands = "work"},
+		 .commands = "work"},
 		{"backoff", 0, "SECONDS[,MAX]",
 		 "retry a failed job after this time, doubling up to MAX "
 		 "(1,5m)",

@@ -82,8 +82,7 @@ static void add_options(struct options *o, struct search_command *job)
 	struct kv_search *s = &job->search;
 	const struct option_row rows[] = {
 		{"any", 0, NULL, "match any of the words", .given = &s->any},
-		{"fuzzy", 0, NULL, "tolerate typos", .given = &s->fuzzy,
-		 .abbreviation = 1},
+		{"fuzzy", 0, NULL, "tolerate typos", .given = &s->fuzzy},
 		{"field", 0, "NAME", "search only this member of JSON values",
 		 .slice = &job->what.field},
 		{"where", 'w', "CONDITION",
@@ -121,9 +120,9 @@ static void add_options(struct options *o, struct search_command *job)
 		 "at most N results (all; 10 for similarity)",
 		 .number = &s->limit, .min = 1},
 		{"offset", 0, "N", "skip the first N results",
-		 .number = &s->offset, .abbreviation = 1},
+		 .number = &s->offset},
 		{"count", 'c', NULL, "print the number of matches",
-		 .given = &job->count, .abbreviation = 1},
+		 .given = &job->count},
 		{"scores", 's', NULL, "also print the scores",
 		 .given = &job->printer.scores},
 		{"values", 'v', NULL, "also print the values",
@@ -134,7 +133,7 @@ static void add_options(struct options *o, struct search_command *job)
 		{"json", 'j', NULL, "print one JSON object per line",
 		 .given = &job->formats.json},
 		{"null", '0', NULL, "print KEY NUL, for xargs -0",
-		 .given = &job->formats.null, .abbreviation = 1},
+		 .given = &job->formats.null},
 		{"csv", 0, NULL,
 		 "print CSV that is safe to open in a spreadsheet",
 		 .given = &job->formats.csv},
@@ -148,7 +147,6 @@ static void add_options(struct options *o, struct search_command *job)
 	};
 
 	options_add(o, rows, job);
-	o->t_is_timeout = true;
 	options_add_client(o, &job->where, NULL);
 }
 

@@ -53,7 +53,6 @@ static void add_options(struct options *o, struct job *job)
 
 	options_add(o, rows, job);
 	options_add_database(o, &job->database);
-	o->t_is_timeout = true;
 	options_add_client(o, &job->where, NULL);
 }
 

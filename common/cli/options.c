@@ -22,7 +22,6 @@
 #define FIRST_LONG 256
 #define IN_ORDER 1 /* and this for an operand */
 
-#define ABBREVIATIONS_MAX 32u
 #define NAME_MAX_LEN 24u
 
 void options_add(struct options *o, const struct option_row *rows,
@@ -45,14 +44,6 @@ static bool has_word(const char *list, const char *word)
 		list += len + (list[len] != '\0');
 	}
 	return false;
-}
-
-void options_supersede(struct options *o, const char *names,
-		       const char *program)
-{
-	for (struct option_entry *e = o->entries; e < o->entries + o->n; e++)
-		if (e->row.name != NULL && has_word(names, e->row.name))
-			e->successor = program;
 }
 
 /* ---- the options of all clients ---- */
@@ -85,20 +76,19 @@ void options_add_client(struct options *o, struct kv_options *where,
 		{"addr", 'a', "ADDR",
 		 "server: HOST:PORT[,HOST:PORT...], tls:HOST:PORT or unix:PATH "
 		 "(see also $KV_TOKEN_FILE, $KV_CA)",
-		 .text = &where->address, .take = take_address, .selects = true,
-		 .abbreviation = 1},
+		 .text = &where->address, .take = take_address,
+		 .selects = true},
 		{"dir", 'd', "DIR",
 		 dir_help != NULL
 			 ? dir_help
 			 : "store directory: use its server if one is running, "
 			   "otherwise open it directly",
-		 .text = &where->dir, .take = take_dir, .selects = true,
-		 .abbreviation = 1},
+		 .text = &where->dir, .take = take_dir, .selects = true},
 		{.help = "                         (neither: $KV_ADDR or "
 			 "$KV_DIR, then 127.0.0.1:65432)"},
 		{"timeout", 't', "SECONDS", "wait this long for each reply (5)",
 		 .small = &where->timeout_ms, .unit = OPTION_SECONDS, .min = 1,
-		 .repeats = true, .abbreviation = o->t_is_timeout},
+		 .repeats = true},
 		{0},
 	};
 
@@ -133,29 +123,9 @@ static void write_row(struct buf *out, const struct option_row *row)
 	}
 }
 
-/* One line for all options with the successor of `first`, unless an earlier
- * option has written it. cmd/install/completion skips such a line. */
-static void write_superseded(struct buf *out, const struct options *o,
-			     const struct option_entry *first)
-{
-	for (const struct option_entry *e = o->entries; e < o->entries + o->n;
-	     e++) {
-		if (e->successor != first->successor)
-			continue;
-		if (e < first)
-			return;
-		buf_append_str(out, e == first ? "  " : ", ");
-		if (e->row.letter != 0)
-			buf_printf(out, "-%c/", e->row.letter);
-		buf_printf(out, "--%s", e->row.name);
-	}
-	buf_printf(out, "  (prefer %s)\n", first->successor);
-}
-
 static int take_help(void *context, const char *arg)
 {
 	const struct options *o = context;
-	const char *heading = "\nFor older scripts:\n";
 	const char *examples = strstr(o->usage, "\nExample");
 	struct out out;
 
@@ -166,20 +136,13 @@ static int take_help(void *context, const char *arg)
 	for (size_t i = 0; i < o->n; i++) {
 		const struct option_row *row = &o->entries[i].row;
 
-		if (row->help == NULL || o->entries[i].successor != NULL)
+		if (row->help == NULL)
 			continue;
 		if (row->name != NULL)
 			write_row(&out.buf, row);
 		else
 			buf_append_str(&out.buf, row->help);
 		buf_append_char(&out.buf, '\n');
-	}
-	for (size_t i = 0; i < o->n; i++) {
-		if (o->entries[i].successor == NULL)
-			continue;
-		buf_append_str(&out.buf, heading);
-		heading = "";
-		write_superseded(&out.buf, o, &o->entries[i]);
 	}
 	buf_append_str(&out.buf, examples);
 	return FINISHED + program_end(&out, 0);
@@ -477,33 +440,9 @@ static int take(struct options *o, int code)
 /* The arguments of getopt_long(). */
 struct syntax {
 	char shorts[2 + 3 * OPTIONS_MAX];
-	struct option longs[OPTIONS_MAX + ABBREVIATIONS_MAX + 1];
-	char abbreviations[ABBREVIATIONS_MAX][NAME_MAX_LEN];
-	size_t nlongs, nabbreviations;
+	struct option longs[OPTIONS_MAX + 1];
+	size_t nlongs;
 };
-
-/* An exact match wins, so an ambiguous abbreviation becomes a name. */
-static void add_abbreviations(struct syntax *s, const struct options *o,
-			      const struct option_row *row)
-{
-	const struct option whole = s->longs[s->nlongs - 1];
-	size_t shared = 0;
-
-	for (const struct option_entry *e = o->entries; e < o->entries + o->n;
-	     e++)
-		while (&e->row != row && e->row.name != NULL &&
-		       row->name[shared] != '\0' &&
-		       strncmp(e->row.name, row->name, shared + 1) == 0)
-			shared++;
-	for (size_t len = row->abbreviation; len <= shared; len++) {
-		char *name = s->abbreviations[s->nabbreviations++];
-
-		assert(s->nabbreviations <= ABBREVIATIONS_MAX);
-		snprintf(name, NAME_MAX_LEN, "%.*s", (int)len, row->name);
-		s->longs[s->nlongs] = whole;
-		s->longs[s->nlongs++].name = name;
-	}
-}
 
 static void describe(struct syntax *s, const struct options *o)
 {
@@ -525,8 +464,6 @@ static void describe(struct syntax *s, const struct options *o)
 			continue;
 		s->longs[s->nlongs++] = (struct option){
 			row->name, has_arg, NULL, FIRST_LONG + (int)i};
-		if (row->abbreviation != 0)
-			add_abbreviations(s, o, row);
 	}
 }
 
@@ -557,10 +494,9 @@ int options_fail(const struct options *o, int code)
 int options_apply(struct options *o, int argc, char **argv)
 {
 	const struct option_row rows[] = {
-		{"help", 'h', NULL, "print this text", .take = take_help,
-		 .abbreviation = 1},
+		{"help", 'h', NULL, "print this text", .take = take_help},
 		{"version", 'V', NULL, "print the version",
-		 .take = take_version, .abbreviation = 1},
+		 .take = take_version},
 		{0},
 	};
 	struct syntax s = {0};

@@ -51,10 +51,7 @@ struct option_row {
 	bool optional; /* the next word is its argument if it is a duration */
 	bool repeats;  /* it may be given again, with another argument */
 	bool selects; /* data, so a second argument never overrides the first */
-	bool reads_input; /* its FILE may be "-" */
-	/* A release accepted abbreviations of at least this length, which newer
-	 * options would make ambiguous. */
-	unsigned char abbreviation;
+	bool reads_input;     /* its FILE may be "-" */
 	const char *commands; /* that have it, such as "start run"; NULL: all */
 };
 
@@ -66,9 +63,8 @@ struct options {
 	const char *command; /* the subcommand, or NULL */
 	bool has_command;    /* argv[1] is that, and is skipped */
 	bool stops;	     /* the first operand ends the options */
-	bool overrides;	   /* also a text replaces that of an earlier option */
-	bool reads_input;  /* an operand may be "-" */
-	bool t_is_timeout; /* a release took --t for --timeout */
+	bool overrides;	  /* also a text replaces that of an earlier option */
+	bool reads_input; /* an operand may be "-" */
 	/* Takes operands as they come, with the context of the first row. */
 	int (*operand)(void *context, char *word);
 
@@ -80,8 +76,7 @@ struct options {
 	struct option_entry {
 		struct option_row row;
 		void *context;
-		const char *last[2];   /* arguments so far */
-		const char *successor; /* see options_supersede() */
+		const char *last[2]; /* arguments so far */
 	} entries[OPTIONS_MAX];
 	size_t n;
 	int argc;
@@ -91,12 +86,6 @@ struct options {
 /* Copies the rows up to one of zeros. */
 void options_add(struct options *o, const struct option_row *rows,
 		 void *context);
-
-/* Marks options that have been added, such as "follow once", as kept for older
- * scripts. They share one line of the help, which recommends `program`, and
- * shells do not offer them. */
-void options_supersede(struct options *o, const char *names,
-		       const char *program);
 
 /* Adds -a, -d and -t. `dir_help` may be NULL. */
 void options_add_client(struct options *o, struct kv_options *where,

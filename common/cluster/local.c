@@ -33,7 +33,7 @@
 #define SECRET_BYTES 32
 
 static const char *const mode_names[] = {
-	[LOCAL_PRIMARY] = "primary",
+	[LOCAL_PRIMARY] = "raft",
 	[LOCAL_MASTERLESS] = "masterless",
 	[LOCAL_SOLO] = "solo",
 };
@@ -45,8 +45,6 @@ const char *local_mode_name(enum local_mode mode)
 
 bool local_mode_parse(const char *name, enum local_mode *mode)
 {
-	if (strcmp(name, "raft") == 0)
-		name = mode_names[LOCAL_PRIMARY];
 	for (size_t i = 0; i < sizeof(mode_names) / sizeof(*mode_names); i++) {
 		if (strcmp(name, mode_names[i]) == 0) {
 			*mode = (enum local_mode)i;

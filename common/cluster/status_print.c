@@ -37,9 +37,9 @@ static bool is_raft(const struct cluster_status *status)
 
 static const char *mode_name(const struct cluster_status *status)
 {
-	return local_mode_name(status->solo	    ? LOCAL_SOLO
-			       : status->masterless ? LOCAL_MASTERLESS
-						    : LOCAL_PRIMARY);
+	if (status->solo)
+		return "solo";
+	return status->masterless ? "masterless" : "primary";
 }
 
 static void write_number(char *cell, uint64_t n)

@@ -325,7 +325,7 @@ static int format_kind(const struct store *s)
 			       "'%s' belongs to a cluster node: serve it with "
 			       "--mode %s and that node's options, or use -a "
 			       "to reach another node",
-			       s->dir, registers ? "masterless" : "primary");
+			       s->dir, registers ? "masterless" : "raft");
 	return err_set(KV_EFORMAT,
 		       "'%s' is a solo store and cannot become a cluster node: "
 		       "use another directory, and copy the data with 'kv-get "

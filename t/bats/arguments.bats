@@ -72,7 +72,7 @@ refused() {
 	kv-set app:port 80
 	run -2 kv-env -p app touch ran
 	assert_output --partial "'app:'"
-	run -2 kv-get --env -p app
+	run -2 kv-env -p app
 	[ ! -e ran ]
 }
 

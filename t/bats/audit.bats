@@ -40,8 +40,8 @@ has_entries() {
 	local at="at 127.0.0.1:[0-9]+$"
 
 	as reader kv-backup archive
-	as reader kv-get --follow --once --prefix '' | grep private
-	as app kv-get --follow --once --prefix $'app:\n'
+	as reader kv-watch --once --prefix '' | grep private
+	as app kv-watch --once --prefix $'app:\n'
 	printf 'AUTH %s\r\nPSUBSCRIBE __keyspace@0__:*\r\n' "$(<app.token)" |
 		KV_ADDR=127.0.0.1:$port talk
 	run -77 as app kv-backup other

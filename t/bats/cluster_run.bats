@@ -30,7 +30,7 @@ in_background() {
 
 # bats test_tags=full
 @test "every program finds the cluster, in every mode" {
-	for mode in primary masterless solo; do
+	for mode in raft masterless solo; do
 		KV_DIR=other KV_ADDR=127.0.0.1:1 KV_TOKEN_FILE=missing \
 			run -0 kv-cluster run --mode $mode -- sh -ec '
 			cd /

@@ -88,11 +88,11 @@ check_printing() {
 	kv-get --json -p '' | jq -c 'del(.ttl)' >records
 	for records in 'records' '--chunk 2 records' '--chunk 100 first'; do
 		redis flushall
-		kv-get --follow --once --state position >/dev/null
+		kv-watch --once --state position >/dev/null
 		# shellcheck disable=SC2086 # options and a file
 		kv-set --bulk --json $records
 		kv-get --dump | sed 's/,"expires_ms":[0-9]*//; $d' >"loaded $records"
-		kv-get --follow --once --state position | awk '$3 == "big:x" { print $5 }' | xargs >>sizes
+		kv-watch --once --state position | awk '$3 == "big:x" { print $5 }' | xargs >>sizes
 	done
 	assert_equal "$(cat sizes)" $'9000\n4000 8000 9000\n1000 5000 9000'
 	sed 's/,"expires_ms":[0-9]*//; $d' first >wanted
@@ -140,7 +140,7 @@ check_printing() {
 	assert_output --regexp '"type":"hash","value":\{"f":"v"\},"count":1,"version"'
 	run -0 talk '{"op":"scan","keys_only":true}'
 	assert_output --regexp '"items":\[\{"key":"h","version":"[0-9]+"\}\]'
-	run -65 kv-get --env -p ''
+	run -65 kv-env -p ''
 	assert_output --partial "'h' holds a collection"
 }
 
@@ -232,7 +232,7 @@ check_printing() {
 	[ "$(kv-get --db 0 --count) $(kv-get --db 0 -c -R t '') $(kv-get --db 0 -c -p s)" = '8 3 2' ]
 	run -0 kv-get --db 0 -p '' -r -n 2
 	assert_output --regexp $'^[^\t]+\tlast\nz\t[^\n]*$'
-	run -2 kv-get --db 0 --follow
+	run -2 kv-watch --db 0
 	redis -n 3 flushdb
 	kv-get --db 0 --dump | cmp - zero
 	kv-get --dump | sed '1d;$d' | cmp - <(sed '1d;$d' zero)
@@ -244,13 +244,13 @@ check_printing() {
 	kv-get --dump --redis | cmp - commands
 }
 
-@test "--follow reports a collection's type and size, and a replay stops there" {
+@test "kv-watch reports a collection's type and size, and a replay stops there" {
 	kv-set a 1
 	seq 100 | xargs redis-cli -p "$port" rpush l
 	redis -n 2 set b 2
-	run -0 kv-get --follow --once --after 0
+	run -0 kv-watch --once --after 0
 	assert_line --regexp $'^[0-9]+\tcollection\tl\tlist\t100$'
-	kv-get --follow --once --after 0 --json >changes
+	kv-watch --once --after 0 --json >changes
 	[ "$(jq -c 'select(.key) | [.change, .key, .db, .count]' changes | tr -d '\n')" = \
 		'["set","a",null,null]["collection","l",null,100]["set","b",2,null]' ]
 	run -65 kv-set -d copy --bulk changes
@@ -258,7 +258,7 @@ check_printing() {
 	grep -v collection changes | kv-set -d copy --bulk
 	[ "$(kv-get -d copy --db 2 b)" = 2 ]
 	stop_server
-	run -0 kv-get -d s --follow --once -p l
+	run -0 kv-watch -d s --once -p l
 	assert_line --regexp $'\tcollection\tl\tlist\t100$'
 }
 
@@ -292,7 +292,7 @@ check_printing() {
 	redis rpush q:2 a
 	kv-set q:1 one
 	kv-set q:3 three
-	run -0 kv-lock --each q: sh -c 'cat; echo'
+	run -0 kv-queue work q: sh -c 'cat; echo'
 	assert_output $'one\nthree'
 	[ "$(kv-get -k -p q: | xargs)" = 'q:0 q:2' ]
 }

@@ -167,7 +167,7 @@ power_cuts() {
 }
 
 @test "simulated clusters keep what they promised" {
-	run -0 kv-crashtest sim --mode primary --seed 1 --seeds 20 --steps 1500
+	run -0 kv-crashtest sim --mode raft --seed 1 --seeds 20 --steps 1500
 	assert_line --regexp '^seed=1 seeds=20 steps=[0-9]+ .* trace=[0-9a-f]{16}$'
 	assert_line 'Result: PASS'
 }
@@ -218,7 +218,7 @@ storm() {
 
 # bats test_tags=full
 @test "a cluster in a storm loses nothing that it acknowledged" {
-	storm primary
+	storm raft
 }
 
 # bats test_tags=full

@@ -39,7 +39,7 @@ raise_floor() {
 }
 
 work() {
-	kv-lock "$@" --each q: printenv KV_KEY
+	kv-queue work "$@" q: printenv KV_KEY
 }
 
 # bats test_tags=full

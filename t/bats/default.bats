@@ -34,14 +34,9 @@ setup() {
 
 @test "the default applies to the plain value of one key" {
 	for words in 'a b' '-p a' '-j a' '-H a' '--print-ttl a' \
-		'--print-version a' --count --dump --follow; do
+		'--print-version a' --count --dump; do
 		# shellcheck disable=SC2086 # several words
 		run -2 kv-get -d s --default 0 $words
 		assert_output --partial 'exactly one KEY'
 	done
-}
-
-@test "--dir and --dump keep their shortest abbreviations" {
-	kv-set -d s a 1
-	run -0 kv-get --di s --du
 }

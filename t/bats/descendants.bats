@@ -76,7 +76,7 @@ daemons_live() {
 @test "descendants end before the next worker gets the job" {
 	for signal in TERM KILL; do
 		kv-set job:1 x
-		launch kv-lock --ttl 100 --each job: sh tree
+		launch kv-queue work --lease 100 job: sh tree
 		kill -"$signal" -- "-$holder"
 		next_holder --each job:
 	done
@@ -131,7 +131,7 @@ daemons_live() {
 }
 
 @test "^C ends descendants, even if the command catches it" {
-	for program in 'kv-lock a' 'kv-get --follow --exec'; do
+	for program in 'kv-lock a' 'kv-watch --exec'; do
 		for action in - 'exit 0'; do
 			# shellcheck disable=SC2086 # several words
 			run env --default-signal "$tests/terminal" 24 80 ready $'\3' \
@@ -144,7 +144,7 @@ daemons_live() {
 }
 
 @test "the command can read the terminal" {
-	for program in 'kv-lock a' 'kv-get --follow -n 1 --exec'; do
+	for program in 'kv-lock a' 'kv-watch -n 1 --exec'; do
 		# shellcheck disable=SC2086 # several words
 		run -0 "$tests/terminal" 24 80 ready $'yes\n' $program \
 			sh -c 'echo ready ready; read -r x </dev/tty; echo "got $x"'
@@ -173,7 +173,7 @@ daemons_live() {
 		rm -f near far
 		kv-set job:1 daemons
 		kv-set job:2 tree
-		launch kv-lock --each job: sh -c '. "./$(cat)"'
+		launch kv-queue work job: sh -c '. "./$(cat)"'
 		echo "$holder" >holder
 		kill -"${how% *}" "$(cat "${how#* }")"
 		next_holder --each job:
@@ -185,16 +185,16 @@ daemons_live() {
 @test "descendants of kv-get --exec end before the state file is used again" {
 	for how in 'TERM ' 'HUP ' 'KILL ' 'KILL -'; do
 		rm -f pos
-		launch kv-get --follow --state pos --exec sh tree
+		launch kv-watch --state pos --exec sh tree
 		kill -"${how% *}" -- "${how#* }$holder"
 		ended $((128 + $(kill -l "${how% *}"))) "$holder"
-		run -0 timeout 60 kv-get --follow --state pos -n 1 \
+		run -0 timeout 60 kv-watch --state pos -n 1 \
 			--exec flock -n work true
 	done
 }
 
 @test "the daemons of an earlier run of kv-get --exec survive" {
-	launch kv-get --follow --exec sh -c '[ ! -e pids ] || exec sh tree
+	launch kv-watch --exec sh -c '[ ! -e pids ] || exec sh tree
 		. ./daemons; kv-set job:2 x'
 	kill "$holder"
 	ended 143 "$holder"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# kv-lock --each: a prefix is a queue of jobs.
+# kv-queue work: a prefix is a queue of jobs.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
 
 setup() {
@@ -56,13 +56,13 @@ attempted() {
 	start_server
 	jobs_of 3
 	kv-set job 'no job of this queue'
-	run -0 timeout 60 kv-lock --each jobs: sh -c 'echo "$KV_KEY=$(cat) $KV_LOCK"'
+	run -0 timeout 60 kv-queue work jobs: sh -c 'echo "$KV_KEY=$(cat) $KV_LOCK"'
 	assert_output 'jobs:00001=1 jobs:00001
 jobs:00002=2 jobs:00002
 jobs:00003=3 jobs:00003'
-	run -1 timeout 60 kv-lock --each jobs: touch never
+	run -1 timeout 60 kv-queue work jobs: touch never
 	assert_output ''
-	run -7 kv-lock -E 7 --each jobs: touch never
+	run -7 kv-queue work -E 7 jobs: touch never
 	[ ! -e never ]
 	kv-get job
 }
@@ -71,7 +71,7 @@ jobs:00003=3 jobs:00003'
 @test "a job that fails is tried again after a pause" {
 	start_server
 	jobs_of 1
-	run -0 timeout 60 kv-lock --each jobs: sh -c '
+	run -0 timeout 60 kv-queue work jobs: sh -c '
 		echo "$(cat)" >>tries; [ "$(wc -l <tries)" -gt 2 ]'
 	assert_output "kv-lock: job 'jobs:00001' failed with status 1: retrying in 1 s
 kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
@@ -83,10 +83,10 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	start_server
 	jobs_of 2
 	attempted 1
-	run -3 kv-lock -n --each jobs: sh -c '[ "$(cat)" = 2 ] || exit 3'
+	run -3 kv-queue work -n jobs: sh -c '[ "$(cat)" = 2 ] || exit 3'
 	run -0 kv-lock --list jobs:
 	assert_output --regexp '^jobs:00001	[0-9]+	-	-	20[0-9TZ:-]+$'
-	run -1 kv-lock -n --each jobs: touch never
+	run -1 kv-queue work -n jobs: touch never
 	assert_output --partial "all jobs with prefix 'jobs:' are held"
 	run -1 kv-lock -n jobs:00001 touch never
 	assert_output --partial "job 'jobs:00001' failed and is waiting"
@@ -99,10 +99,10 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	start_server
 	jobs_of 2
 	attempted 2
-	run -1 kv-lock -n --each jobs: false
-	run -1 kv-lock -n --each jobs: touch never
+	run -1 kv-queue work -n jobs: false
+	run -1 kv-queue work -n jobs: touch never
 	kv-set jobs:00002 repaired
-	run -0 kv-lock -n --each jobs: cat
+	run -0 kv-queue work -n jobs: cat
 	assert_output repaired
 	run -0 kv-get --prefix jobs:
 	assert_output 'jobs:00001	1'
@@ -113,7 +113,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 @test "who cannot tell that a job is done says so" {
 	start_server
 	jobs_of 1
-	run -69 kv-lock -t 3 --each jobs: sh -c "kill -STOP $server"
+	run -69 kv-queue work -t 3 jobs: sh -c "kill -STOP $server"
 	assert_output --partial "'jobs:00001' succeeded, but may run again"
 	kill -CONT "$server"
 }
@@ -123,14 +123,14 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}
 	export KV_ADDR
 	jobs_of 1
-	kv-lock --ttl 10 -t 30 --each jobs: sh -c '
+	kv-queue work --lease 10 -t 30 jobs: sh -c '
 		echo >held; read -r _ <go; exec ./work' &
 	worker=$!
 	await_fifo held
 	old=$(leader_of n1)
 	kill -STOP "${pids[$old]}"
 	notify_fifo go
-	run kv-lock --ttl 10 -t 30 --each jobs: ./work
+	run kv-queue work --lease 10 -t 30 jobs: ./work
 	kill -CONT "${pids[$old]}"
 	assert_equal "$status" 1
 	ended 0 $worker
@@ -140,7 +140,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 
 @test "a worker waits for more if it is told to" {
 	start_server
-	kv-lock --wait --each jobs: sh -c 'echo "$(cat)" >held' &
+	kv-queue work --wait jobs: sh -c 'echo "$(cat)" >held' &
 	worker=$!
 	for i in 1 2; do
 		kv-set "jobs:$i" "job $i"
@@ -150,17 +150,17 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	eventually has_waiters 1
 	kill $worker
 	ended 143 $worker
-	run -1 kv-lock -w 0.1 --each jobs: true
-	run -1 timeout 60 kv-lock --each jobs: --wait 0.1 true
+	run -1 kv-queue work -w 0.1 jobs: true
+	run -1 timeout 60 kv-queue work --wait 0.1 jobs: true
 }
 
 @test "a worker ends when the last job of another is done" {
 	start_server
 	jobs_of 1
-	kv-lock --each jobs: sh -c 'echo >held; read -r _ <go' &
+	kv-queue work jobs: sh -c 'echo >held; read -r _ <go' &
 	busy=$!
 	await_fifo held
-	kv-lock --each jobs: touch never &
+	kv-queue work jobs: touch never &
 	idle=$!
 	eventually has_waiters 1
 	notify_fifo go
@@ -172,7 +172,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 @test "a job that is set again while it runs is done again" {
 	start_server
 	jobs_of 1
-	run -0 timeout 60 kv-lock --each jobs: sh -c '
+	run -0 timeout 60 kv-queue work jobs: sh -c '
 		read -r job; echo "$job"
 		[ "$job" != 1 ] || kv-set "$KV_KEY" another'
 	assert_output $'1\nanother'
@@ -182,13 +182,13 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	start_server
 	head -c 5000000 /dev/urandom >big
 	kv-set jobs:big - <big
-	run -0 timeout 60 kv-lock --each jobs: cmp - big
+	run -0 timeout 60 kv-queue work jobs: cmp - big
 }
 
 @test "what a worker writes is fenced by its job" {
 	start_server
 	jobs_of 1
-	run -0 timeout 60 kv-lock --each jobs: sh -c 'kv-set --fenced "result:$KV_KEY" -'
+	run -0 timeout 60 kv-queue work jobs: sh -c 'kv-set --fenced "result:$KV_KEY" -'
 	run -0 kv-get result:jobs:00001
 	assert_output 1
 }
@@ -196,7 +196,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 @test "a signal ends the command, and then the worker, and the job is left" {
 	start_server
 	jobs_of 2
-	kv-lock --each jobs: sh -c 'echo >held; exec sleep 1000' &
+	kv-queue work jobs: sh -c 'echo >held; exec sleep 1000' &
 	worker=$!
 	await_fifo held
 	kill -TERM $worker
@@ -204,34 +204,34 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	run -0 kv-get --count --prefix jobs:
 	assert_output 2
 	# It is free at once: it was stopped, and has not failed.
-	run -0 kv-lock -n --each jobs: ./work
+	run -0 kv-queue work -n jobs: ./work
 	all_done 2
 }
 
 @test "a command that cannot be run takes no job" {
 	start_server
 	jobs_of 1
-	run -127 timeout 60 kv-lock --each jobs: ./nothing
-	run -126 timeout 60 kv-lock --each jobs: ./go
-	run -0 kv-lock -n --each jobs: ./work
+	run -127 timeout 60 kv-queue work jobs: ./nothing
+	run -126 timeout 60 kv-queue work jobs: ./go
+	run -0 kv-queue work -n jobs: ./work
 	all_done 1
 }
 
 @test "when a worker is killed, another does its job before the lease ends" {
 	start_server
 	jobs_of 2
-	kv-lock --ttl 100 --each jobs: sh -c 'echo >held; sleep 1000' &
+	kv-queue work --lease 100 jobs: sh -c 'echo >held; sleep 1000' &
 	worker=$!
 	await_fifo held
 	kill -KILL $worker
-	run -0 timeout 60 kv-lock --each jobs: ./work
+	run -0 timeout 60 kv-queue work jobs: ./work
 	all_done 2
 }
 
 @test "a job outlives the restart of its server" {
 	start_server
 	jobs_of 2
-	kv-lock -t 60 --each jobs: sh -c 'echo >held; read -r _ <go; exec ./work' &
+	kv-queue work -t 60 jobs: sh -c 'echo >held; read -r _ <go; exec ./work' &
 	worker=$!
 	await_fifo held
 	kill_server
@@ -251,7 +251,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	start_server
 	jobs_of 500
 	for i in 1 2 3 4 5 6 7 8; do
-		kv-lock -E 0 --each jobs: ./work &
+		kv-queue work -E 0 jobs: ./work &
 		workers[i]=$!
 	done
 	ended 0 "${workers[@]}"
@@ -269,7 +269,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	export KV_ADDR
 	jobs_of $n
 	for i in 1 2 3 4 5 6; do
-		kv-lock -E 0 -t 60 --ttl 10 --each jobs: ./work &
+		kv-queue work -E 0 -t 60 --lease 10 jobs: ./work &
 		workers[i]=$!
 	done
 	for left in 1000 700 400 100; do
@@ -277,7 +277,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 		# A worker in the middle of something, then the leader.
 		killed=$((killed + 1))
 		kill -KILL "${workers[killed]}" || job_count -eq 0
-		kv-lock -E 0 -t 60 --ttl 10 --each jobs: ./work &
+		kv-queue work -E 0 -t 60 --lease 10 jobs: ./work &
 		workers+=("$!")
 		[ $left -lt 400 ] || continue
 		old=$(leader_of n1)
@@ -342,19 +342,19 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	plan_cluster 1
 	start_node n1 --mode masterless
 	await_leader n1
-	run -2 kv-lock -a "127.0.0.1:${ports[n1]}" --each jobs: true
+	run -2 kv-queue work -a "127.0.0.1:${ports[n1]}" jobs: true
 	assert_output --partial 'a Raft cluster (--mode raft)'
 	run -2 kv-set -a "127.0.0.1:${ports[n1]}" --unique jobs: 1
 	assert_output --partial 'a Raft cluster (--mode raft)'
 }
 
 @test "what makes no sense is refused" {
-	run -2 timeout 60 kv-lock --each jobs:
+	run -2 timeout 60 kv-queue work jobs:
 	assert_output --partial 'missing COMMAND'
-	run -2 timeout 60 kv-lock --each '' true
+	run -2 timeout 60 kv-queue work '' true
 	assert_output --partial 'requires a non-empty prefix'
-	run -2 kv-lock --list --each jobs:
+	run -2 kv-queue work --list jobs:
 	run -2 kv-lock --wait a true
 	assert_output --partial 'requires SECONDS'
-	run -69 kv-lock -t 0.1 -d s --each jobs: true
+	run -69 kv-queue work -t 0.1 -d s jobs: true
 }

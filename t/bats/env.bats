@@ -1,4 +1,4 @@
-# env.bats - kv-get --env: keys as environment variables.
+# env.bats - kv-env: keys as environment variables.
 # shellcheck disable=SC2016,SC2154 # text for other shells; bats sets $stderr
 
 setup() {
@@ -9,10 +9,10 @@ setup() {
 
 # refused STATUS TEXT [OPTION...] - nothing is printed, and nothing runs.
 refused() {
-	run "-$1" --separate-stderr kv-get -p app: --env "${@:3}"
+	run "-$1" --separate-stderr kv-env -p app: "${@:3}"
 	assert_output ''
 	[[ $stderr == *"$2"* ]] || fail "$stderr"
-	run "-$1" kv-get -p app: --env "${@:3}" --exec touch ran
+	run "-$1" kv-env -p app: "${@:3}" -- touch ran
 	[ ! -e ran ]
 }
 
@@ -30,7 +30,7 @@ hard_text() {
 @test "keys under the prefix become sorted export commands" {
 	printf '%s\t%s\n' app:db/host db.example.org app:Log-Level.2 "it's" \
 		app:empty '' apple other | kv-set --bulk
-	run -0 kv-get -p app: --env
+	run -0 kv-env -p app:
 	assert_output "export DB_HOST='db.example.org'
 export EMPTY=''
 export LOG_LEVEL_2='it'\\''s'"
@@ -44,18 +44,18 @@ export LOG_LEVEL_2='it'\\''s'"
 	kv-set app:v - <value
 	for shell in sh bash; do
 		for locale in C C.UTF-8; do
-			LC_ALL=$locale $shell -c 'eval "$(kv-get -p app: --env)"
+			LC_ALL=$locale $shell -c 'eval "$(kv-env -p app:)"
 				exec sh -c "printf %s \"\$V\""' | cmp - value
 		done
 	done
-	kv-get -p app: --env --exec sh -c 'printf %s "$V"' | cmp - value
+	kv-env -p app: -- sh -c 'printf %s "$V"' | cmp - value
 	[ ! -e ran ]
 }
 
 @test "a terminal gets no control characters, and the same values" {
 	hard_text >value
 	kv-set app:v - <value
-	script -qec 'kv-get -p app: --env' /dev/null </dev/null |
+	script -qec 'kv-env -p app:' /dev/null </dev/null |
 		sed 's/\r$//' >shown
 	run -1 grep -P '[\x01-\x09\x0b-\x1f\x7f\x{9b}]' shown
 	sh -c '. ./shown; printf %s "$V"' | cmp - value
@@ -66,7 +66,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	kv-set app:V - <value
 	kv-set app:EMPTY ''
 	kv-set app:DIR 'C:\temp\new A=1'
-	kv-get -p app: --env | kv-set -d copy --bulk --format env -p app:
+	kv-env -p app: | kv-set -d copy --bulk --format env -p app:
 	assert_equal "$(dump -d copy)" "$(dump)"
 }
 
@@ -105,15 +105,14 @@ export LOG_LEVEL_2='it'\\''s'"
 	printf '%s\t%s\n' app:env prod app:home /srv |
 		kv-set --bulk --replace app:
 	refused 65 'use --allow HOME' --allow ENV
-	run -0 kv-get -p app: --env --allow ENV --allow HOME \
-		--exec printenv ENV HOME
+	run -0 kv-env -p app: --allow ENV --allow HOME -- printenv ENV HOME
 	assert_output $'prod\n/srv'
 }
 
 @test "ordinary settings are not protected" {
 	printf 'app:%s\t1\n' db/path node/env host port user tz log/level \
 		shell_timeout | kv-set --bulk
-	run -0 kv-get -p app: --env
+	run -0 kv-env -p app:
 	assert_equal ${#lines[@]} 8
 }
 
@@ -123,7 +122,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	for name in $(env -i bash -c 'true | true; compgen -v'); do
 		printf 'app:%s\t%s\n' "$name" "$value" |
 			kv-set --bulk --replace app:
-		vars=$(kv-get -p app: --env 2>/dev/null) || continue
+		vars=$(kv-env -p app: 2>/dev/null) || continue
 		run -0 bash -c "$vars; printenv $name"
 		assert_output "$value"
 	done
@@ -133,7 +132,7 @@ export LOG_LEVEL_2='it'\\''s'"
 @test "the longest variable that the kernel takes is the limit" {
 	most=$((32 * $(getconf PAGESIZE) - 3))
 	repeat $most | kv-set app:v -
-	run -0 kv-get -p app: --env --exec sh -c 'echo ${#V}'
+	run -0 kv-env -p app: -- sh -c 'echo ${#V}'
 	assert_output $most
 	kv-set --append app:v x
 	refused 65 'too long for a variable'
@@ -149,7 +148,7 @@ export LOG_LEVEL_2='it'\\''s'"
 
 @test "the command replaces kv-get, with its input and environment" {
 	kv-set app:v stored
-	V=old KEPT=1 kv-get -p app: --env --exec sh -c \
+	V=old KEPT=1 kv-env -p app: -- sh -c \
 		'echo $$ "$V" "$KEPT" "$1"; cat; exit 7' sh --json \
 		< <(echo input) >out &
 	pid=$!
@@ -157,16 +156,16 @@ export LOG_LEVEL_2='it'\\''s'"
 	wait $pid || status=$?
 	assert_equal $status 7
 	assert_equal "$(cat out)" "$pid stored 1 --json"$'\ninput'
-	run -127 kv-get -p app: --env --exec ./missing
-	run -126 kv-get -p app: --env --exec ./out
+	run -127 kv-env -p app: -- ./missing
+	run -126 kv-env -p app: -- ./out
 }
 
 @test "the command has no extra descriptors or signal settings, and can write" {
 	kv-set app:v 1
 	show='grep -E "^Sig(Blk|Ign)" /proc/self/status; ls /proc/self/fd'
-	assert_equal "$(kv-get -p app: --env --exec sh -c "$show")" \
+	assert_equal "$(kv-env -p app: -- sh -c "$show")" \
 		"$(sh -c "$show")"
-	kv-get -p app: --env --exec kv-set app:v 2
+	kv-env -p app: -- kv-set app:v 2
 	assert_equal "$(kv-get app:v)" 2
 }
 
@@ -185,21 +184,11 @@ export LOG_LEVEL_2='it'\\''s'"
 	done 3>&- &
 	writer=$!
 	for _ in {1..10}; do
-		kv-get -p app: --env | cut -d "'" -f 2 | cut -c 1 | uniq -c
+		kv-env -p app: | cut -d "'" -f 2 | cut -c 1 | uniq -c
 	done >seen
 	touch stop
 	reap $writer
 	assert_equal "$(grep -c '^ *14 [12]$' seen)" 10
-}
-
-@test "--env refuses options that select or format otherwise" {
-	for options in --follow --json --keys --count --dump '-n 1' '-R a b' \
-		key '--allow path' '--state f' '--default x' --print-ttl; do
-		# shellcheck disable=SC2086
-		run -2 kv-get -p app: --env $options
-	done
-	run -2 kv-get --env
-	run -2 kv-get -p app: --allow PATH
 }
 
 @test "a key that the user may not read is an error, not an omission" {
@@ -210,13 +199,13 @@ export LOG_LEVEL_2='it'\\''s'"
 	printf '%s\t1\n' app:web/port app:db/password | kv-set --bulk
 	export KV_ADDR=127.0.0.1:$port KV_TOKEN_FILE=token
 	refused 77 web
-	run -0 kv-get -p app:web/ --env
+	run -0 kv-env -p app:web/
 	assert_output "export PORT='1'"
 }
 
 @test "--exec takes its command after --, too" {
 	kv-set -d own app:x 1
-	run -0 env -u KV_ADDR kv-get -d own -p app: --env --exec -- printenv X
+	run -0 env -u KV_ADDR kv-env -d own -p app: -- printenv X
 	assert_output 1
 }
 

@@ -34,11 +34,11 @@ setup() {
 	talk '{"op":"get","key":"k"}' | grep -qF $'\\u001b\x7f\xc2\x9b\\n'
 }
 
-@test "--follow escapes controls in lines and in JSON" {
+@test "kv-watch escapes controls in lines and in JSON" {
 	kv-set "$raw" "$raw"
-	run -0 kv-get --follow --prefix é -n 1
+	run -0 kv-watch --prefix é -n 1
 	assert_output --partial "$as_text"$'\t'"$as_text"
-	run -0 kv-get --follow --prefix é -n 1 -j
+	run -0 kv-watch --prefix é -n 1 -j
 	assert_output --partial "\"key\":\"$as_json\",\"value\":\"$as_json\""
 }
 

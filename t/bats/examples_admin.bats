@@ -360,7 +360,7 @@ rotate() {
 }
 
 @test "kv-admin(7): a backup is restored into a new cluster" {
-	deploy primary
+	deploy raft
 	as_admin backup
 	destroy 1 2 3
 	for n in 1 2 3; do on $n 'systemctl start kv-serve'; done
@@ -394,7 +394,7 @@ replace_nodes() {
 }
 
 @test "kv-admin(7): nodes of a Raft cluster are repaired and replaced" {
-	replace_nodes primary
+	replace_nodes raft
 }
 
 # bats test_tags=full
@@ -442,7 +442,7 @@ move() {
 }
 
 @test "kv-troubleshooting(7): a cluster is rebuilt from one survivor" {
-	deploy primary
+	deploy raft
 	eventually kv-get -a "tls:127.0.0.1:$port" --stale-ok app:colour
 	destroy 2 3
 	crash 1

@@ -1,4 +1,4 @@
-# follow.bats - kv-get --follow on one server.
+# follow.bats - kv-watch on one server.
 
 setup() {
 	load helper
@@ -8,11 +8,11 @@ setup() {
 
 followers=()
 
-# follow [OPTION...] - starts kv-get --follow, whose output next_line reads.
+# follow [OPTION...] - starts kv-watch, whose output next_line reads.
 follow() {
 	rm -f changes
 	mkfifo changes
-	setpriv --pdeathsig KILL kv-get --follow "$@" >changes 2>complaint 3>&- &
+	setpriv --pdeathsig KILL kv-watch "$@" >changes 2>complaint 3>&- &
 	follower=$!
 	followers+=("$follower")
 	exec 8<changes
@@ -91,7 +91,7 @@ clean_up() {
 	done &
 	writer=$!
 	for ((i = 0; i < 20; i++)); do
-		timeout 60 kv-get --follow -n 3001 >lines
+		timeout 60 kv-watch -n 3001 >lines
 		[ "$(wc -l <lines)" -eq 3002 ]
 	done
 	kill "$writer"
@@ -103,15 +103,15 @@ clean_up() {
 	for i in 1 2 3 4; do
 		kv-set k$i $i
 	done
-	run -0 timeout 60 kv-get --follow --after 2 -n 2
+	run -0 timeout 60 kv-watch --after 2 -n 2
 	assert_output $'3\tset\tk3\t3\n4\tset\tk4\t4'
 	follow --after now
 	expect $'4\tat'
 	kv-set k5 5
 	expect $'5\tset\tk5\t5'
-	run -0 timeout 60 kv-get --follow --after 99 -n 1
+	run -0 timeout 60 kv-watch --after 99 -n 1
 	assert_line -n 0 $'5+\treset'
-	run -2 timeout 60 kv-get --follow --after yesterday
+	run -2 timeout 60 kv-watch --after yesterday
 	assert_output --partial "invalid change stream position 'yesterday'"
 }
 
@@ -119,13 +119,13 @@ clean_up() {
 	start_server
 	kv-set a 1
 	kv-set --ttl 100 b 2
-	timeout 60 kv-get --follow --json -n 2 >changes
+	timeout 60 kv-watch --json -n 2 >changes
 	[ "$(jq -r .change changes | xargs)" = 'reset set set' ]
 	[ "$(jq -r 'select(.key == "b") | .ttl > 90' changes)" = true ]
 	[ "$(grep -c cursor changes)" -eq 1 ]
 	cursor=$(jq -r 'select(.cursor).cursor' changes)
 	kv-set a 3
-	run -0 timeout 60 kv-get --follow --after "$cursor" -n 1
+	run -0 timeout 60 kv-watch --after "$cursor" -n 1
 	assert_output $'3\tset\ta\t3'
 }
 
@@ -137,7 +137,7 @@ clean_up() {
 	start_server
 	kv-set a 2
 	kv-set b 2
-	cursor=$(timeout 60 kv-get --follow --json --after 1 -n 2 |
+	cursor=$(timeout 60 kv-watch --json --after 1 -n 2 |
 		jq -r 'select(.key == "b").cursor')
 	stop_server
 	rm -r s
@@ -146,23 +146,23 @@ clean_up() {
 	kv-set a 3
 	kv-set b 3
 	kv-set c 3
-	run -0 timeout 60 kv-get --follow --after "$cursor" -n 3
+	run -0 timeout 60 kv-watch --after "$cursor" -n 3
 	assert_line -n 0 $'4+\treset'
 	# What both have in common is still good.
-	cursor=$(timeout 60 kv-get --follow --json --after 0 -n 1 | jq -r .cursor)
-	run -0 timeout 60 kv-get --follow --after "$cursor" -n 1
+	cursor=$(timeout 60 kv-watch --json --after 0 -n 1 | jq -r .cursor)
+	run -0 timeout 60 kv-watch --after "$cursor" -n 1
 	assert_output $'2\tset\ta\t3'
 }
 
 @test "options that do not fit --follow are refused" {
-	run -2 timeout 60 kv-get --follow key
+	run -2 timeout 60 kv-watch key
 	run -2 kv-get --after 3 key
 	run -2 kv-get --exec cat
 	assert_output --partial 'require --follow'
 }
 
 @test "a follower waits for the server" {
-	kv-get -d s --timeout 60 --follow -n 1 >changes &
+	kv-watch -d s --timeout 60 -n 1 >changes &
 	follower=$!
 	followers+=("$follower")
 	start_server
@@ -186,7 +186,7 @@ clean_up() {
 
 @test "a follower that is not read any more ends, also if nothing changes" {
 	start_server
-	run -0 timeout 60 bash -c 'kv-get --follow --timeout 60 | head -n 1'
+	run -0 timeout 60 bash -c 'kv-watch --timeout 60 | head -n 1'
 	assert_output $'0\treset'
 }
 
@@ -222,7 +222,7 @@ clean_up() {
 	# Compaction comes when it sees fit.
 	for ((i = 0; i < 2000; i++)); do
 		kv-set k - <large
-		timeout 60 kv-get --follow --after 1 -n 1 | head -n 1 | cut -c 1-20 >line
+		timeout 60 kv-watch --after 1 -n 1 | head -n 1 | cut -c 1-20 >line
 		if grep -q reset line; then
 			return
 		fi
@@ -238,7 +238,7 @@ clean_up() {
 	for ((i = 0; i < 60; i++)); do
 		kv-set k - <large
 	done
-	[ "$(timeout 60 kv-get --follow --after 1 -n 60 | grep -c "set.k")" -eq 60 ]
+	[ "$(timeout 60 kv-watch --after 1 -n 60 | grep -c "set.k")" -eq 60 ]
 }
 
 @test "many changes at once are one, and take no memory" {
@@ -290,7 +290,7 @@ clean_up() {
 	kv-del secret
 	kv-set app:a 3
 	expect $'4\tset\tapp:a\t2' $'6\tset\tapp:a\t3'
-	KV_ADDR=127.0.0.1:$port run -77 kv-get --follow
+	KV_ADDR=127.0.0.1:$port run -77 kv-watch
 }
 
 # bats test_tags=full
@@ -316,7 +316,7 @@ clean_up() {
 		    ready.sendall(sys.argv[1].encode() + b"\n")
 		    sys.exit(client.wait())' \
 		'{"ok":false,"error":"UNAVAILABLE","message":"no leader"}' \
-		kv-get --follow -t 3 -a
+		kv-watch -t 3 -a
 	assert_output --partial 'no leader'
 }
 
@@ -339,7 +339,7 @@ clean_up() {
 	head -c 100000 /dev/zero | tr '\0' x >large
 	for ((i = 0; i < 2000; i++)); do
 		kv-set k - <large
-		timeout 60 kv-get --follow --after 1 -n 1 | head -n 1 |
+		timeout 60 kv-watch --after 1 -n 1 | head -n 1 |
 			cut -c 1-20 >line
 		! grep -q reset line || break
 	done
@@ -354,79 +354,79 @@ clean_up() {
 @test "a command gets what is new, and the state says what it has handled" {
 	start_server
 	kv-set a 1
-	timeout 60 kv-get --follow --state pos -n 1 --exec tee first >/dev/null
+	timeout 60 kv-watch --state pos -n 1 --exec tee first >/dev/null
 	assert_equal "$(cat first)" $'1+\treset\n1\tset\ta\t1'
 	[[ $(cat pos) == 1.* ]]
 	for i in 2 3 4; do
 		kv-set a $i
 	done
-	run -0 kv-get --follow --state pos -n 3 --exec sh -c 'wc -l; cat >&2' x
+	run -0 kv-watch --state pos -n 3 --exec sh -c 'wc -l; cat >&2' x
 	assert_output 3
 	[[ $(cat pos) == 4.* ]]
 }
 
 @test "what a command has failed to handle comes again" {
 	start_server
-	kv-get --follow --state pos -n 1 --after now --exec true &
+	kv-watch --state pos -n 1 --after now --exec true &
 	first=$!
 	eventually set_and_check a is_gone $first
 	before=$(cat pos)
 	kv-set b 1
-	run -7 timeout 60 kv-get --follow --state pos --exec sh -c 'cat >seen; exit 7'
+	run -7 timeout 60 kv-watch --state pos --exec sh -c 'cat >seen; exit 7'
 	[ "$(cat pos)" = "$before" ]
 	grep -q $'set\tb\t1' seen
-	run -0 timeout 60 kv-get --follow --state pos -n 1 --exec cat
+	run -0 timeout 60 kv-watch --state pos -n 1 --exec cat
 	assert_line --regexp $'set\t[ab]\t1'
 	# shellcheck disable=SC2016 # for the other shell
-	run -143 timeout 60 kv-get --follow --exec sh -c 'kill -TERM $$'
-	run -127 timeout 60 kv-get --follow --exec ./nothing
+	run -143 timeout 60 kv-watch --exec sh -c 'kill -TERM $$'
+	run -127 timeout 60 kv-watch --exec ./nothing
 	assert_output "kv-get: cannot run './nothing': No such file or directory"
 }
 
 @test "a state of another store begins anew, and one that is none is refused" {
 	start_server
 	kv-set a 1
-	timeout 60 kv-get --follow --state pos -n 1 >/dev/null
+	timeout 60 kv-watch --state pos -n 1 >/dev/null
 	stop_server
 	store=other start_server
 	kv-set b 1
 	kv-set c 1
-	run -0 timeout 60 kv-get --follow --state pos -n 1
+	run -0 timeout 60 kv-watch --state pos -n 1
 	assert_line -n 0 $'2+\treset'
 	echo garbage >pos
-	run -65 timeout 60 kv-get --follow --state pos -n 1
+	run -65 timeout 60 kv-watch --state pos -n 1
 	assert_output --partial "'pos' contains no valid position"
 }
 
 @test "a state is of one prefix, and of one follower at a time" {
 	start_server
 	kv-set app:a 1
-	timeout 60 kv-get --follow --state pos -p app: -n 1 >/dev/null
-	run -2 timeout 60 kv-get --follow --state pos -n 1
+	timeout 60 kv-watch --state pos -p app: -n 1 >/dev/null
+	run -2 timeout 60 kv-watch --state pos -n 1
 	assert_output --partial "'pos' belongs to a subscriber with --prefix 'app:'"
 	follow --state pos -p app:
 	kv-set app:a 2
 	next_line
-	run -75 timeout 60 kv-get --follow --state pos -p app:
+	run -75 timeout 60 kv-watch --state pos -p app:
 	assert_output --partial "'pos' is in use by process $follower:"
 	kv-set app:a 3
 	next_line
-	run -75 timeout 60 kv-get --follow --state pos -p app:
+	run -75 timeout 60 kv-watch --state pos -p app:
 	kill "$follower"
 	wait "$follower" || true
 	kv-set app:a 4
-	run -0 timeout 60 kv-get --follow --state pos -p app: -n 1
+	run -0 timeout 60 kv-watch --state pos -p app: -n 1
 }
 
 @test "a state file may be a symbolic link, but not a FIFO" {
 	start_server
 	kv-set a 1
 	ln -s pos link
-	kv-get --follow --state link -n 1
+	kv-watch --state link -n 1
 	[ -L link ]
 	[ -s pos ]
 	mkfifo fifo
-	run -2 timeout 60 kv-get --follow --state fifo -n 1
+	run -2 timeout 60 kv-watch --state fifo -n 1
 	assert_output --partial 'not a regular file'
 }
 
@@ -438,13 +438,13 @@ clean_up() {
 	kv-set a 1
 	# The first follower stops right after its rename.
 	strace -o trace -e 'inject=/^rename:signal=STOP' \
-		setpriv --pdeathsig KILL kv-get --follow --state pos -n 1 \
+		setpriv --pdeathsig KILL kv-watch --state pos -n 1 \
 		>changes 3>&- &
 	tracer=$!
 	followers+=("$tracer")
 	eventually grep -qs 'stopped by SIGSTOP' trace
 	kv-set a 2
-	run -75 timeout 60 kv-get --follow -t 1 --state pos -n 1
+	run -75 timeout 60 kv-watch -t 1 --state pos -n 1
 	assert_output --partial 'in use'
 	kill -CONT "$(pgrep -P $tracer)"
 	ended 0 $tracer
@@ -454,9 +454,9 @@ clean_up() {
 	start_server
 	kv-set a 1
 	unset KV_ADDR
-	run -0 kv-get -d s --follow -n 1 --exec sh -c 'cd / && kv-get a'
+	run -0 kv-watch -d s -n 1 --exec sh -c 'cd / && kv-get a'
 	assert_output 1
-	run -0 timeout 60 kv-get -a "127.0.0.1:$port" --follow -n 1 --exec kv-get a
+	run -0 timeout 60 kv-watch -a "127.0.0.1:$port" -n 1 --exec kv-get a
 	assert_output 1
 	run -0 kv-lock -d s x kv-get a
 	assert_output 1
@@ -496,11 +496,11 @@ clean_up() {
 	END
 	chmod +x handler
 	kv-set k 0
-	timeout 60 kv-get --follow --state pos -n 1 >/dev/null
+	timeout 60 kv-watch --state pos -n 1 >/dev/null
 	for ((i = 1; i <= 100; i++)); do
 		kv-set k $i
 		if ((i % 10 == 0)); then
-			setpriv --pdeathsig KILL kv-get --follow --timeout 30 \
+			setpriv --pdeathsig KILL kv-watch --timeout 30 \
 				--state pos --exec ./handler 3>&- &
 			pid=$!
 			followers+=("$pid")

@@ -1,4 +1,4 @@
-# follow_cluster.bats - kv-get --follow on the nodes of a cluster.
+# follow_cluster.bats - kv-watch on the nodes of a cluster.
 
 setup() {
 	load helper
@@ -23,7 +23,7 @@ address() {
 	export KV_ADDR
 	kv-set first 1
 	# A node that lags gives a cursor for its empty listing first.
-	cursor=$(timeout 60 kv-get --follow --json -p first -n 1 |
+	cursor=$(timeout 60 kv-watch --json -p first -n 1 |
 		jq -r 'select(.cursor).cursor' | tail -n 1)
 	for i in $(seq 20); do
 		kv-set "k$i" "$i"
@@ -31,7 +31,7 @@ address() {
 	printf 'a\t1\nb\t2\n' | kv-set --bulk
 	kv-del a
 	for node in n1 n2 n3; do
-		KV_ADDR=$(address "$node") kv-get --follow --after "$cursor" \
+		KV_ADDR=$(address "$node") kv-watch --after "$cursor" \
 			-n 23 >"$node.changes"
 	done
 	cmp n1.changes n2.changes
@@ -39,7 +39,7 @@ address() {
 	[ "$(cut -f 2- n1.changes | tail -n 3)" = \
 		$'set\ta\t1\nset\tb\t2\ndel\ta' ]
 	run -1 grep reset n1.changes
-	KV_ADDR=$(address n3) run -0 timeout 60 kv-get --follow -p k1 -n 11
+	KV_ADDR=$(address n3) run -0 timeout 60 kv-watch -p k1 -n 11
 	assert_line --regexp $'^[0-9]+\\+\treset$'
 	assert_line --regexp $'^[0-9]+\tset\tk19\t19$'
 }
@@ -50,7 +50,7 @@ address() {
 	export KV_ADDR
 	kv-set k 0
 	# It begins at another node than who is killed first, and ends there.
-	KV_ADDR=$(address n2 n3 n1) kv-get --timeout 60 --follow -p k \
+	KV_ADDR=$(address n2 n3 n1) kv-watch --timeout 60 -p k \
 		>changes 3>&- &
 	follower=$!
 	servers+=("$follower")
@@ -85,7 +85,7 @@ address() {
 		kill_node "$node"
 	done
 	start_node n1
-	KV_ADDR=$(address n1) kv-get --timeout 60 --follow --after now -p k \
+	KV_ADDR=$(address n1) kv-watch --timeout 60 --after now -p k \
 		-n 1 >changes 3>&- &
 	follower=$!
 	servers+=("$follower")
@@ -107,7 +107,7 @@ address() {
 	node=$(leader_of n1)
 	mapfile -t others < <(printf '%s\n' n1 n2 n3 | grep -vx "$node")
 	kv-set -a "$(address "$node")" k 1
-	kv-get -a "$(address "${others[@]}")" --follow -p k -n 2 >changes 3>&- &
+	kv-watch -a "$(address "${others[@]}")" -p k -n 2 >changes 3>&- &
 	follower=$!
 	servers+=("$follower")
 	eventually grep -q $'set\tk\t1' changes
@@ -116,7 +116,7 @@ address() {
 	ended 0 "$follower"
 	grep -q $'set\tk\tlast' changes
 	# One that begins does not stay there either.
-	run -0 timeout 60 kv-get -a "$(address "${others[@]}")" --follow -p k -n 1
+	run -0 timeout 60 kv-watch -a "$(address "${others[@]}")" -p k -n 1
 	assert_line --regexp $'set\tk\tlast$'
 	kill -CONT "${pids[${others[0]}]}"
 }
@@ -127,13 +127,13 @@ address() {
 	kv-set -a "$(address n1)" k 1
 	kill_node n2
 	kill_node n3
-	run -69 timeout 60 kv-get -a "$(address n1)" --timeout 3 --follow --after now
+	run -69 timeout 60 kv-watch -a "$(address n1)" --timeout 3 --after now
 	assert_output --partial 'has had no leader for 3 s'
 }
 
 @test "a masterless cluster cannot be followed, and says what can" {
 	start_cluster 3 --mode masterless
-	run -2 kv-get -a "$(address n1)" --follow
+	run -2 kv-watch -a "$(address n1)"
 	assert_output --partial 'does not support change streams; use a solo server or a Raft'
 	run redis-cli -u "redis://$(address n1)" subscribe '__keyevent@0__:set'
 	assert_output --partial 'does not support change streams; use a solo server or a Raft'

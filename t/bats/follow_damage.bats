@@ -16,23 +16,23 @@ setup() {
 }
 
 @test "the listing reports a damaged value and continues" {
-	run -65 --separate-stderr kv-get --follow -n 3
+	run -65 --separate-stderr kv-watch -n 3
 	assert_output $'3+\treset\n3+\tset\ta\t1\n3+\tdamaged\tb\n3\tset\tc\t3'
 	[[ $stderr == *"the value of 'b' is damaged"* ]]
 }
 
 @test "the log reports a damaged value without a reset" {
-	run -65 --separate-stderr kv-get --follow --after 1 -n 2 -j
+	run -65 --separate-stderr kv-watch --after 1 -n 2 -j
 	assert_line -n 0 --regexp \
 		'^\{"at":"2","change":"damaged","key":"b","cursor":"[^"]*"\}$'
 	assert_line -n 1 --partial '"change":"set","key":"c"'
 }
 
 @test "--exec sees a damaged value, and --state moves past it" {
-	run -65 --separate-stderr kv-get --follow -n 3 --state state --exec cat
+	run -65 --separate-stderr kv-watch -n 3 --state state --exec cat
 	assert_line $'3+\tdamaged\tb'
 	kv-set b 2
-	run -0 kv-get --follow -n 1 --state state
+	run -0 kv-watch -n 1 --state state
 	assert_output $'4\tset\tb\t2'
 }
 

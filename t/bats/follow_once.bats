@@ -1,4 +1,4 @@
-# follow_once.bats - kv-get --follow --once ends when it has caught up.
+# follow_once.bats - kv-watch --once ends when it has caught up.
 # shellcheck disable=SC2154 # bats and the helpers set them
 
 setup() {
@@ -8,7 +8,7 @@ setup() {
 }
 
 once() {
-	timeout 60 kv-get --follow --once "$@"
+	timeout 60 kv-watch --once "$@"
 }
 
 # catches_up - the same results with and without a server.
@@ -74,7 +74,7 @@ catches_up() {
 
 @test "the position is not saved if the output fails" {
 	kv-set -d s a 1
-	run -74 sh -c 'kv-get -d s --follow --once --state state >/dev/full'
+	run -74 sh -c 'kv-watch -d s --once --state state >/dev/full'
 	[ ! -s state ]
 }
 
@@ -139,7 +139,7 @@ scripted() {
 	reset='{"ok":true,"at":"9","change":"reset"}'
 	a='{"ok":true,"at":"9","change":"set","key":"a","value":"1"'
 	scripted "$reset" "$reset"$'\n'"$a"',"cursor":"9.1"}'
-	run -0 timeout 60 kv-get -t 60 --follow --after 3 -n 1
+	run -0 timeout 60 kv-watch -t 60 --after 3 -n 1
 	assert_equal "$(jq -r .after requests)" $'3\nnull'
 }
 
@@ -147,7 +147,7 @@ scripted() {
 	scripted '{"ok":true,"at":"9","change":"reset"}
 {"ok":true,"at":"9","change":"set","key":"a","value":"1"}
 {"ok":true,"at":"9","change":"at","cursor":"9.1"}'
-	run -0 timeout 60 kv-get -t 60 --follow -n 1 --exec cat
+	run -0 timeout 60 kv-watch -t 60 -n 1 --exec cat
 	assert_output $'9+\treset\n9+\tset\ta\t1\n9\tat'
 }
 
@@ -172,10 +172,10 @@ scripted() {
 @test "without a server, it resumes in a segment that is sealed by now" {
 	unset KV_ADDR
 	kv-set -d own a 1
-	kv-get -d own --follow --once --state position >/dev/null
+	kv-watch -d own --once --state position >/dev/null
 	for i in 1 2 3 4 5 6; do
 		head -c 500000 /dev/zero | kv-set -d own "k$i" -
 	done
-	kv-get -d own --follow --once --state position | cut -f 2,3 >changes
+	kv-watch -d own --once --state position | cut -f 2,3 >changes
 	seq 6 | sed 's/^/set\tk/' | cmp - changes
 }

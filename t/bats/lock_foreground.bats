@@ -28,7 +28,7 @@ are_gone() {
 	assert_equal "$(kv-lock --foreground name ps -o pgid= -p $$)" \
 		"$(kv-lock --foreground name sh -c 'ps -o pgid= -p $$')"
 	run -7 kv-lock --foreground name sh -c 'exit 7'
-	run -2 kv-lock --foreground --each q: true
+	run -2 kv-queue work --foreground q: true
 }
 
 @test "a signal is forwarded to the command, and ends its descendants" {

@@ -237,7 +237,7 @@ is_compacted() {
 		run -2 kv-lock a $command
 		assert_output "${command%% *}: a masterless cluster does not support fenced writes; $instead"
 	done
-	run -2 kv-lock --each job: touch never
+	run -2 kv-queue work job: touch never
 	assert_output "kv-lock: a masterless cluster does not support job queues; $instead"
 	for members in '"prefix":"job:"' \
 		'"key":"job:1","if_version":"1"' '"key":"job:1","died":true'; do

@@ -153,13 +153,13 @@ has_copy() {
 @test "a node of another mode is not let in" {
 	start_local_cluster --mode masterless
 	kv-cluster stop
-	kv-serve -b -d other --mode primary --node n3 --port $((port + 2)) \
+	kv-serve -b -d other --mode raft --node n3 --port $((port + 2)) \
 		--secret-file cluster_data/secret \
 		--members "$(paste -sd, cluster_data/nodes)"
 	kv-cluster up n1
 	kv-cluster up n2
 	kv_await '.nodes[0].reaches == "n2" and .nodes[1].reaches == "n1"'
-	eventually grep -q 'n3.* runs with --mode primary' cluster_data/n?/kv-serve.log
+	eventually grep -q 'n3.* runs with --mode raft' cluster_data/n?/kv-serve.log
 	kill "$(<other/kv-serve.pid)"
 }
 
@@ -408,9 +408,9 @@ has_copy() {
 @test "a directory keeps to the mode that it was made with" {
 	start_local_cluster --mode masterless
 	kv-cluster stop
-	run -2 kv-cluster start --mode primary
+	run -2 kv-cluster start --mode raft
 	assert_output --partial 'was created with --mode masterless'
-	run -65 kv-serve -d cluster_data/n1 --mode primary --node n1 \
+	run -65 kv-serve -d cluster_data/n1 --mode raft --node n1 \
 		--cluster cluster_data/cluster --secret-file cluster_data/secret
 	assert_output --partial 'serve it with --mode masterless'
 	run -65 kv-serve -d cluster_data/n1 --port 0

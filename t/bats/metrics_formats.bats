@@ -48,7 +48,7 @@ check_with_promtool() {
 
 # on_each_node COMMAND - runs it for a Raft node and for a masterless one.
 on_each_node() {
-	for mode in primary masterless; do
+	for mode in raft masterless; do
 		start_cluster 1 --mode $mode
 		port=${ports[n1]}
 		"$1"

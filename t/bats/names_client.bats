@@ -47,7 +47,7 @@ setup() {
 	silent 127.0.0.2 "$port"
 	resolves db 127.0.0.2 127.0.0.1
 	resolves slow HANG
-	kv-get -a "slow:$port,db:$port" --follow --prefix '' >changes 3>&- &
+	kv-watch -a "slow:$port,db:$port" --prefix '' >changes 3>&- &
 	servers+=("$!")
 	set_deadline
 	until grep -q news changes; do

@@ -82,7 +82,7 @@ follower_of() {
 @test "a removed node learns it, serves no stale read, and can be added again" {
 	local mode gone leader
 
-	for mode in primary masterless; do
+	for mode in raft masterless; do
 		mkdir $mode
 		cd $mode || exit
 		start_cluster 3 --mode $mode

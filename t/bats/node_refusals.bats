@@ -9,7 +9,7 @@ setup() {
 
 @test "wrong options of a node are told apart" {
 	make_secret secret
-	run -2 kv-serve -d a --mode primary --members n1=127.0.0.1:7001
+	run -2 kv-serve -d a --mode raft --members n1=127.0.0.1:7001
 	assert_output --partial '--node'
 	run -2 kv-serve -d a --node n1
 	assert_output --partial '--members'

@@ -150,7 +150,7 @@ setup() {
 	printf 'a:1\tx\nb:1\ty\n' | kv-set -d s --bulk
 	for command in 'kv-get -d s -k -p a: --pref=b:' 'kv-get -d s -k -R a b -R a c' \
 		'kv-set -d other -d s k v' 'kv-del -d s -p a: -p b:' 'kv-search --like a --like b' \
-		'kv-backup --dump -p a -p b' 'kv-serve -d a -d b' 'kv-lock --each a --each b' \
+		'kv-backup --dump -p a -p b' 'kv-serve -d a -d b' \
 		'kv-cluster status -d a -d b' 'kv-set --from-redis redis://:secret@a --from-redis b'; do
 		# shellcheck disable=SC2086 # several words
 		run -2 $command
@@ -182,38 +182,6 @@ without_o_tmpfile() {
 	grep -q 'O_TMPFILE.*INJECTED' trace
 	[ "$(kv-get -d new --count)" = 25000 ]
 	[ -z "$(ls -A spool)" ]
-}
-
-# abbreviations NAME... - the shortest unambiguous form of each, and the name.
-abbreviations() {
-	printf '%s\n' "$@" | awk '{ names[NR] = $0 } END {
-		for (i in names)
-			for (n = 1; n <= length(names[i]); n++) {
-				short = substr(names[i], 1, n)
-				others = 0
-				for (j in names)
-					others += i != j && index(names[j], short) == 1
-				if (!others && short != names[i]) {
-					print short, names[i]
-					break
-				}
-			}
-	}'
-}
-
-# bats test_tags=full
-@test "every abbreviation that a release accepted still names its option" {
-	# kv-lock takes the rest for its command. This conflict stops it at once.
-	export KV_ADDR=unix:none KV_DIR=none
-	while read -r _ program names; do
-		# shellcheck disable=SC2086 # several words
-		while read -r short long; do
-			# An unknown option ends each run before it does anything.
-			"$program" "--$short" 1 1 --frobnicate >one 2>&1 || true
-			"$program" "--$long" 1 1 --frobnicate >two 2>&1 || true
-			cmp one two || fail "$program --$short: $(cat one)"
-		done < <(abbreviations $names)
-	done <"$tests/../releases/options.txt" 3>&-
 }
 
 @test "sizes and durations have units, and plain numbers keep their meaning" {

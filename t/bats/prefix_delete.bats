@@ -30,7 +30,7 @@ setup() {
 	start_server
 	kv-set --bulk sessions
 	printf 'session:000001\tnew\n' | kv-set --bulk --replace session:
-	kv-get --follow --after 1 -n 20000 >changes
+	kv-watch --after 1 -n 20000 >changes
 	run -0 grep -c $'^2+\tdel\tsession:' changes
 	assert_output 19999
 	run -0 tail -n 1 changes

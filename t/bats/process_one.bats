@@ -43,8 +43,8 @@ ends_with() {
 @test "a program that waits ends on TERM, INT and HUP" {
 	local command signal
 
-	for command in 'kv-lock --each job: --wait cat' 'kv-get --follow -p app:' \
-		'kv-get --follow -p app: --exec true' 'kv-set --bulk' \
+	for command in 'kv-queue work --wait job: cat' 'kv-watch -p app:' \
+		'kv-watch -p app: --exec true' 'kv-set --bulk' \
 		'kv-serve --hash-token'; do
 		for signal in TERM INT HUP; do
 			# shellcheck disable=SC2086 # words
@@ -55,7 +55,7 @@ ends_with() {
 }
 
 @test "a signal that was ignored stays ignored" {
-	start nohup kv-get --follow -p app:
+	start nohup kv-watch -p app:
 	kill -HUP "$init"
 	ends_with 143 TERM
 	start nohup kv-serve --hash-token
@@ -78,7 +78,7 @@ has_ended() {
 	local daemon
 
 	kv-set job:1 x
-	start kv-lock --each job: --wait sh -c 'sleep 100 &'
+	start kv-queue work --wait job: sh -c 'sleep 100 &'
 	eventually pgrep -P "$init" sleep
 	daemon=$(pgrep -P "$init" sleep)
 	kill "$daemon"

@@ -45,7 +45,7 @@ start_gated() {
 		mkfifo "go$i"
 		kv-set "job:$i" "$i"
 	done
-	kv-lock "$@" --each job: sh -c 'n=$(cat); : >"started$n"; read -r _ <"go$n"' &
+	kv-queue work "$@" job: sh -c 'n=$(cat); : >"started$n"; read -r _ <"go$n"' &
 	worker=$!
 	servers+=("$worker")
 }
@@ -56,11 +56,11 @@ start_gated() {
 	kv-set job:2 good
 	work='echo "$KV_KEY $KV_ATTEMPT" >>log; [ "$(cat)" = good ] || kill -9 $PPID'
 	began=${EPOCHREALTIME/./}
-	run -137 kv-lock --each job: --tries 2 --dead dead: sh -c "$work"
-	run -137 kv-lock --each job: --tries 2 --dead dead: sh -c "$work"
+	run -137 kv-queue work --tries 2 --dead dead: job: sh -c "$work"
+	run -137 kv-queue work --tries 2 --dead dead: job: sh -c "$work"
 	[ $((${EPOCHREALTIME/./} - began)) -ge 1000000 ]
 	# job:2 is left if the backoff ended before the second worker asked.
-	kv-lock -E 0 --each job:2 sh -c "$work"
+	kv-queue work -E 0 job:2 sh -c "$work"
 	eventually has_states job: ''
 	run -0 sort log
 	assert_output $'job:1 1\njob:1 2\njob:2 1'
@@ -72,13 +72,13 @@ start_gated() {
 @test "the last failure moves a job, and overwrites no earlier one" {
 	start_server
 	kv-set job:1 first
-	run -1 kv-lock --each job: --tries 1 --dead dead: false
+	run -1 kv-queue work --tries 1 --dead dead: job: false
 	assert_output "kv-lock: job 'job:1' failed with status 1: moved to 'dead:1' after attempt 1"
 	kv-set job:1 second
-	run -1 kv-lock --each job: --tries 1 --dead dead: false
+	run -1 kv-queue work --tries 1 --dead dead: job: false
 	run -0 kv-get --prefix ''
 	assert_output --regexp $'^dead:1\tfirst\ndead:1\\.[0-9]{16}\tsecond$'
-	run -0 kv-lock --each dead: printenv KV_ATTEMPT
+	run -0 kv-queue work dead: printenv KV_ATTEMPT
 	assert_output $'1\n1'
 }
 
@@ -103,7 +103,7 @@ start_gated() {
 	eventually has_states job: "job:1 backoff 1 1 3 false
 job:2 ready 1 1 3 false
 $late delayed 0 0 null false"
-	run -0 kv-lock -n --each job: sh -c 'echo "$KV_KEY $KV_ATTEMPT"
+	run -0 kv-queue work -n job: sh -c 'echo "$KV_KEY $KV_ATTEMPT"
 		kv-lock --list --json job: |
 			jq -r "select(.token == env.KV_LOCK_TOKEN) | .state"'
 	assert_output $'job:2 2\nrunning'
@@ -124,10 +124,10 @@ $late delayed 0 0 null false"
 	kv-set job:0 x
 	late=$(kv-set --unique --delay 3600 job: later)
 	# The worker is drained, or it could try again after the backoff of 1 s.
-	run -0 sh -c 'exec kv-lock -n --each job: sh -c "kill -URG $$; exit 3"'
+	run -0 sh -c 'exec kv-queue work -n job: sh -c "kill -URG $$; exit 3"'
 	assert_output --partial "job 'job:0' failed with status 3"
 	kill_node "$(leader_of n1)"
-	run -137 kv-lock -t 60 --each job: --tries 2 --dead dead: \
+	run -137 kv-queue work -t 60 --tries 2 --dead dead: job: \
 		sh -c 'echo "$KV_KEY $KV_ATTEMPT"; kill -9 $PPID'
 	assert_output 'job:0 2'
 	eventually kv-get dead:0
@@ -139,7 +139,7 @@ $late delayed 0 0 null false"
 	late=$(kv-set -d "$store" --unique --delay 3600 job: late)
 	kv-get -d "$store" --dump >dump
 	start_server
-	run -0 kv-lock --each job: sh -c 'echo "$KV_KEY"; kill -URG $PPID'
+	run -0 kv-queue work job: sh -c 'echo "$KV_KEY"; kill -URG $PPID'
 	assert_output "$soon"
 	kv-set --bulk dump
 	assert_equal "$(kv-queue list job: | cut -f 1,2 | xargs)" "$soon ready $late delayed"
@@ -157,7 +157,7 @@ $late delayed 0 0 null false"
 	eventually has_states '' ''
 	eventually no_locks
 	kv-set job:1 x
-	run -0 kv-lock --each job: sh -c 'kv-del job:1; ! kv-lock --list --json'
+	run -0 kv-queue work job: sh -c 'kv-del job:1; ! kv-lock --list --json'
 	assert_output ''
 }
 
@@ -199,7 +199,7 @@ $late delayed 0 0 null false"
 	run -0 kv-get --count --prefix job:
 	assert_output 3
 	for n in 1 3; do
-		kv-lock --ttl 1000 --wait -P $n --each none: true &
+		kv-queue work --lease 1000 --wait -P $n none: true &
 		eventually has_waiters $n
 		kill -URG $!
 		ended 0 $!
@@ -244,17 +244,17 @@ dead:2 ready 0 0 null true'
 @test "with -P, a killed worker is replaced, and the status is that of one worker" {
 	start_server
 	seq -f $'job:%02.0f\tx' 20 | kv-set --bulk
-	run -127 kv-lock -P 3 --each job: --tries 1 --dead dead: ./nothing
-	run -0 kv-lock -P 2 --each job: --tries 1 --dead dead: sh -c '
+	run -127 kv-queue work -P 3 --tries 1 --dead dead: job: ./nothing
+	run -0 kv-queue work -P 2 --tries 1 --dead dead: job: sh -c '
 		case $KV_KEY in job:0[1-4]) kill -9 $PPID;; *) echo "$KV_KEY" >>log; esac'
 	assert_output --partial 'killed by signal 9 during a job'
 	run -0 diff <(seq -f 'job:%02.0f' 5 20) <(sort log)
 	run -0 diff <(seq -f 'dead:%02.0f' 4) <(kv-get --keys --prefix '')
-	run -7 kv-lock -P 3 -E 7 --each job: true
+	run -7 kv-queue work -P 3 -E 7 job: true
 	kv-set --unique --delay 3600 job: x
-	run -1 kv-lock -n -P 3 --each job: true
+	run -1 kv-queue work -n -P 3 job: true
 	assert_equal "${#lines[@]}" 1
-	run -69 kv-lock -t 0.1 -P 3 -d nowhere --each job: true
+	run -69 kv-queue work -t 0.1 -P 3 -d nowhere job: true
 	assert_equal "${#lines[@]}" 1
 }
 
@@ -267,9 +267,9 @@ dead:2 ready 0 0 null true'
 	kv-set --unique --delay 3600 jobless: x
 	export KV_TOKEN_FILE=token KV_ADDR=127.0.0.1:$port
 	has_states job 'job:1 ready 0 0 null false'
-	run -77 kv-lock --each job: --tries 1 --dead other: touch never
+	run -77 kv-queue work --tries 1 --dead other: job: touch never
 	run -77 kv-set --unique --delay 1 other: x
-	run -1 kv-lock --each job: --tries 1 --dead dead: false
+	run -1 kv-queue work --tries 1 --dead dead: job: false
 	assert_output --partial "moved to 'dead:1'"
 	[ ! -e never ]
 }
@@ -288,7 +288,7 @@ dead:2 ready 0 0 null true'
 	for options in '--tries 1' '--dead d' '--tries 0 --dead d' '-P 0' '-P 1025' \
 		'--tries 1 --dead job:dead' '--tries 1 --dead jo' '--drain KILL' --json; do
 		# shellcheck disable=SC2086 # several words
-		run -2 kv-lock $options --each job: true
+		run -2 kv-queue work $options job: true
 	done
 	run -2 kv-lock -P 2 name true
 	run -2 kv-set --delay 1 key x

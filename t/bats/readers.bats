@@ -268,7 +268,7 @@ on_view() {
 	kv-set --bulk rows
 	sed 's/$/0/' rows >changed
 	for reader in kv-ls 'kv-del --dry-run --prefix key' \
-		'kv-set --bulk --dry-run changed' 'kv-get --follow --once --prefix key'; do
+		'kv-set --bulk --dry-run changed' 'kv-watch --once --prefix key'; do
 		rm s/lock
 		$reader >pipe 3>&- &
 		exec 8<pipe

@@ -1,4 +1,4 @@
-# replay.bats - kv-set --bulk applies the output of kv-get --follow --json.
+# replay.bats - kv-set --bulk applies the output of kv-watch --json.
 # shellcheck disable=SC2154 # bats sets $stderr
 
 setup() {
@@ -7,7 +7,7 @@ setup() {
 }
 
 changes() {
-	timeout 60 kv-get -d s --follow --once --json "$@"
+	timeout 60 kv-watch -d s --once --json "$@"
 }
 
 # event POSITION[+] CHANGE [KEY [VALUE]] - with +, the commit continues.
@@ -212,7 +212,7 @@ is_mirrored() {
 	start_server
 	kv-set a 1
 	mkfifo pipe
-	setpriv --pdeathsig KILL kv-get --follow --json >pipe 3>&- &
+	setpriv --pdeathsig KILL kv-watch --json >pipe 3>&- &
 	follower=$!
 	setpriv --pdeathsig KILL kv-set -d copy -t 60 --bulk <pipe 3>&- &
 	mirror=$!

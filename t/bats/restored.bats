@@ -288,7 +288,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 		kv-set "large$i" - <large
 	done
 	kv-set small 1
-	kv-get -a "$(kv_address "$node")" --timeout 60 --follow -p small \
+	kv-watch -a "$(kv_address "$node")" --timeout 60 -p small \
 		-n 2 >changes &
 	eventually grep -q small changes
 	kv-cluster repair "$node" --timeout 60
@@ -318,7 +318,7 @@ old_store_is_noticed() {
 }
 
 @test "older files of the store alone are noticed" {
-	old_store_is_noticed primary
+	old_store_is_noticed raft
 }
 
 @test "older files of a masterless store are noticed" {

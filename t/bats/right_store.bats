@@ -27,7 +27,7 @@ assert_unreachable() {
 	run -69 kv-del -d "$1" k
 	run -69 kv-search -d "$1" live
 	run -69 env KV_DIR="$1" kv-get k
-	run -69 timeout 30 kv-get -d "$1" --timeout 0.1 --follow --prefix k
+	run -69 timeout 30 kv-watch -d "$1" --timeout 0.1 --prefix k
 	run -69 kv-lock -d "$1" --timeout 0.1 name true
 	run -69 kv-bench load -d "$1" --duration 0.1 --keys 1
 }
@@ -72,7 +72,7 @@ copy_live() {
 
 # bats test_tags=full
 @test "a stopped or copied cluster does not lead to the one on its ports" {
-	check_mode primary
+	check_mode raft
 }
 
 # bats test_tags=full
@@ -104,7 +104,7 @@ copy_live() {
 # bats test_tags=full
 @test "a subscriber does not reconnect to another cluster" {
 	start_cluster old --nodes 1
-	kv-get -d old --timeout 2 --follow --prefix k >seen 3>&- &
+	kv-watch -d old --timeout 2 --prefix k >seen 3>&- &
 	subscriber=$!
 	servers+=("$subscriber")
 	eventually grep -q old seen

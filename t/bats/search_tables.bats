@@ -82,7 +82,7 @@ sheets() {
 # bats test_tags=full
 @test "sheets on every node of a cluster answer as SQLite does" {
 	in_ceph && skip 'these are clusters without Ceph'
-	for mode in primary masterless; do
+	for mode in raft masterless; do
 		mkdir "$BATS_TEST_TMPDIR/$mode"
 		cd "$BATS_TEST_TMPDIR/$mode"
 		start_cluster 3 --mode "$mode"

@@ -74,7 +74,7 @@ END
 # bats test_tags=full
 @test "every node of a cluster filters" {
 	in_ceph && skip 'these are clusters without Ceph'
-	for mode in primary masterless; do
+	for mode in raft masterless; do
 		mkdir "$BATS_TEST_TMPDIR/$mode"
 		cd "$BATS_TEST_TMPDIR/$mode"
 		start_cluster 3 --mode "$mode"

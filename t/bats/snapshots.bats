@@ -8,7 +8,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	port=$("$tests/socket" free 1)
 	(umask 077 && head -c 32 /dev/urandom | base64 >secret)
-	mode=primary
+	mode=raft
 }
 
 clean_up() {

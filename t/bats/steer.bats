@@ -164,7 +164,7 @@ finish_repair() {
 }
 
 @test "a node that the others cannot do without stays" {
-	for mode in primary masterless; do
+	for mode in raft masterless; do
 		kv-cluster start --port "$port" --mode "$mode" -d "$mode"
 		# shellcheck disable=SC2016 # a variable of jq
 		followers=$(KV_CLUSTER=$mode eventually kv_status 'select(.quorum) |

@@ -302,7 +302,7 @@ await_log() {
 		eventually grep 'the cluster secrets differ' n4/kv-serve.log
 	EOT
 	export SOCKET=$tests/socket
-	for options in '--mode primary' \
+	for options in '--mode raft' \
 		'--mode masterless --tls-cert server.pem --tls-key server.key'; do
 		rm -rf n? seen
 		# shellcheck disable=SC2086 # words

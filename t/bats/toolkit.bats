@@ -13,16 +13,6 @@ serve() {
 	start_server
 }
 
-@test "kv-watch prints what kv-get --follow does" {
-	kv-set a:1 x
-	kv-set b:1 y
-	for options in --once '--once --json' '--once --after 0'; do
-		# shellcheck disable=SC2086 # several words
-		cmp <(kv-watch a: $options) <(kv-get --follow -p a: $options)
-	done
-	run -2 kv-watch a: cat
-}
-
 @test "kv-env layers prefixes, can keep the case, and skips Consul's folders" {
 	printf 'app/\t\napp/db/\t\napp/db/Host\tone\napp/port\t1\ntest/db/Host\ttwo\n' |
 		kv-set --bulk

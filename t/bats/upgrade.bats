@@ -124,10 +124,10 @@ declare_moved() {
 @test "changes to an upgraded store can be followed across a restart" {
 	unpack $format1
 	store=solo start_server
-	kv-get --follow --prefix twice --state state -n 1
+	kv-watch --prefix twice --state state -n 1
 	store=solo restart_server
 	kv-set twice 3
-	run -0 kv-get --follow --prefix twice --state state -n 1
+	run -0 kv-watch --prefix twice --state state -n 1
 	assert_output --regexp $'^[0-9]+\tset\ttwice\t3$'
 }
 

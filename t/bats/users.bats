@@ -445,7 +445,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 @test "what a node hands on, or waits with, has the same rights: in both modes" {
 	load cluster
 	add_user deploy rw:app: r:config:
-	for mode in primary masterless; do
+	for mode in raft masterless; do
 		plan_cluster 2
 		for name in n1 n2; do
 			rm -rf $name

@@ -65,7 +65,7 @@ vector_of() {
 	[ "$(vector_of b)" = '[1,2]' ]
 	[ "$(vector_of c)" = null ]
 	[ "$(vector_of d)" = null ]
-	[ "$(kv-get --follow -j -n 1 --prefix b | jq -c 'select(.key).vector')" = '[1,2]' ]
+	[ "$(kv-watch -j -n 1 --prefix b | jq -c 'select(.key).vector')" = '[1,2]' ]
 	redis-cli -p "$port" FLUSHALL
 	echo '[1,2,3]' | kv-set --vector - a 1
 }

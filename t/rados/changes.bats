@@ -11,12 +11,12 @@ setup() {
 
 # catch_up [OPTION...] - what is new since the last call, through front end t.
 catch_up() {
-	kv-get -d t --follow --once --state position "$@"
+	kv-watch -d t --once --state position "$@"
 }
 
 # subscribe - appends to the file "lines" what front end t reports from now on.
 subscribe() {
-	kv-get -d t --follow --after now >lines 3>&- &
+	kv-watch -d t --after now >lines 3>&- &
 	servers+=($!)
 	eventually test -s lines
 }
@@ -29,7 +29,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 @test "the log is turned on for an existing store, and for front ends that run" {
 	without_log start_server
 	kv-set before 1
-	run -2 kv-get --follow
+	run -2 kv-watch
 	assert_output --partial 'start one front end with --change-log'
 	run -0 redis-cli -p "$port" subscribe __keyspace@0__:k
 	assert_output --partial --change-log
@@ -60,7 +60,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	run -0 catch_up
 	assert_output $'1+\tset\t{t}a\t1\n1+\tset\t{t}b\t1\n1\tset\t{t}c\t1'
 	printf '{t}%s\t2\n' a b c | kv-set --bulk
-	run -0 kv-get -d t --follow --once --after 1 --prefix '{t}b'
+	run -0 kv-watch -d t --once --after 1 --prefix '{t}b'
 	assert_output $'2\tset\t{t}b\t2'
 }
 
@@ -96,7 +96,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	ended 0 "${writers[@]}"
 	eventually has_split 4
 	kv-set n0 last
-	kv-get --follow --once --after 0 >all
+	kv-watch --once --after 0 >all
 	eventually grep -q last lines
 	diff <(cut -f 1 all) <(seq 601)
 	for n in n1 n2; do
@@ -137,7 +137,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 
 @test "a subscriber continues at another front end" {
 	start_two
-	kv-get -a "$both" --follow --after 0 -n 3 >lines &
+	kv-watch -a "$both" --after 0 -n 3 >lines &
 	subscriber=$!
 	kv-set k 1
 	eventually test -s lines
@@ -161,7 +161,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	eventually large_objects_are -le 3
 	run -0 catch_up
 	assert_output $'21+\treset\n21\tset\tk\tlast'
-	run -0 kv-get --follow --once --after 20
+	run -0 kv-watch --once --after 20
 	assert_output $'21\tset\tk\tlast'
 }
 
@@ -181,8 +181,8 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	done | "$tests/../rados/lockstep" s/kv.sock
 	eventually is_packed
 	await_sweeps
-	diff <(kv-get -d t --follow --once --after 0 | cut -f 4) <(seq 1200)
-	diff <(kv-get -d t --follow --once --after 100 | cut -f 4) <(seq 101 1200)
+	diff <(kv-watch -d t --once --after 0 | cut -f 4) <(seq 1200)
+	diff <(kv-watch -d t --once --after 100 | cut -f 4) <(seq 101 1200)
 }
 
 @test "a large value stays in the log after it is overwritten and swept" {
@@ -215,7 +215,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	kv-set --ttl 0.1 k v
 	eventually grep -q expire lines
 	await_sweeps
-	run -0 kv-get --follow --once --after 2
+	run -0 kv-watch --once --after 2
 	assert_output $'3\tset\tk\tv\n4\texpire\tk'
 }
 
@@ -223,10 +223,10 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	start_two
 	kv-set k v
 	for after in 1.0123456789abcdef 2; do
-		run -0 kv-get --follow --once --after $after
+		run -0 kv-watch --once --after $after
 		assert_output $'1+\treset\n1\tset\tk\tv'
 	done
-	run -2 kv-get --follow --after yesterday
+	run -2 kv-watch --after yesterday
 }
 
 @test "keyspace notifications come from other front ends" {
@@ -242,7 +242,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	start_two
 	kv-set k 1
 	catch_up
-	kv-get -d t -t 3 --follow --after now >lines 2>message 3>&- &
+	kv-watch -d t -t 3 --after now >lines 2>message 3>&- &
 	eventually test -s lines
 	objects rm kv.journal
 	ended 69 $!
@@ -252,7 +252,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	restart_server
 	run -69 catch_up -t 3
 	assert_output --partial "'kv.journal' was replaced"
-	run -0 kv-get --follow --once --state position
+	run -0 kv-watch --once --state position
 	assert_output --regexp $'^[12]\\+\treset\n[12]\tset\tk\t2$'
 }
 
@@ -260,7 +260,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	start_two --buckets 2
 	subscribe
 	objects rm kv.0.0
-	run -65 kv-get --follow --once
+	run -65 kv-watch --once
 	for i in $(seq 40); do
 		! kv-set "k$i" v || echo "k$i" >>written
 	done
@@ -273,7 +273,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	printf 'ada %s r:app:\n' "$(kv-serve --hash-token <<<0123456789abcdef0123)" >users
 	(umask 077 && echo 0123456789abcdef0123 >token)
 	store=t start_server --rados "$pool-s" --users users
-	as_ada() { KV_TOKEN_FILE=token kv-get -a "127.0.0.1:$1" --follow --once --state position; }
+	as_ada() { KV_TOKEN_FILE=token kv-watch -a "127.0.0.1:$1" --once --state position; }
 	guarded=$port
 	start_server
 	printf '%s{t}\t1\n' app: secret: | kv-set --bulk

@@ -110,9 +110,9 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	start_server
 	run -2 kv-lock a kv-set --fenced b 1
 	assert_output --partial 'put {a} in each key'
-	run -2 kv-lock --each jobs: true
+	run -2 kv-queue work jobs: true
 	assert_output --partial 'a queue must lie within one hash tag'
-	run -2 kv-lock --each '{q}jobs:' --tries 1 --dead dead: true
+	run -2 kv-queue work --tries 1 --dead dead: '{q}jobs:' true
 	assert_output --partial 'with its dead-letter prefix'
 	kv-lock 'a{b}' kv-set --fenced b 1
 }
@@ -127,13 +127,13 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	[ "$(lock a you 600)" = CONDITION ]
 	run -0 talk '{"op":"set","key":"a","value":"1","number":1,"client":"ffff6b763a6c6f636b3a616161616161"}'
 	assert_output --partial 'this client ID is reserved'
-	[ "$(kv-get --follow --once --after 0 | grep -c set)" = 0 ]
+	[ "$(kv-watch --once --after 0 | grep -c set)" = 0 ]
 }
 
 @test "workers at two front ends do each job once" {
 	start_two
 	for dir in s t; do
-		kv-lock -d $dir -P 2 --wait --each '{q}:' sh -c 'cat >>log' 3>&- &
+		kv-queue work -d $dir -P 2 --wait '{q}:' sh -c 'cat >>log' 3>&- &
 		servers+=($!)
 	done
 	for i in $(seq 40); do
@@ -148,7 +148,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	start_two
 	kv-set --unique --delay 1 '{q}:' job
 	kill_server
-	run -0 at_t timeout 60 kv-lock --each '{q}:' cat
+	run -0 at_t timeout 60 kv-queue work '{q}:' cat
 	assert_output job
 }
 
@@ -157,13 +157,13 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	seq 1500 | sed 's/.*/{"op":"push","prefix":"{q}:","value":"&","delay_ms":3600000}/' |
 		"$tests/../rados/lockstep" s/kv.sock
 	kv-set --unique '{q}:' last
-	run -0 kv-lock -t 60 -n --each '{q}:' cat
+	run -0 kv-queue work -t 60 -n '{q}:' cat
 	assert_output last
 	kv-set "$(kv-get --prefix '{q}:' --keys | sed -n 700p)" again
-	run -0 kv-lock -t 60 -n --each '{q}:' cat
+	run -0 kv-queue work -t 60 -n '{q}:' cat
 	assert_output again
 	kv-set -d t '{q}:!' urgent
-	run -0 kv-lock -t 60 -n --each '{q}:' cat
+	run -0 kv-queue work -t 60 -n '{q}:' cat
 	assert_output urgent
 }
 

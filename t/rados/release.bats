@@ -41,7 +41,7 @@ has_no_strays() { [ "$(copies)" = 8 ]; }
 	stop_server
 	start_server
 	dump | cmp - before
-	kv-get --follow --once | tail -n +2 | cut -f 3- | cmp - before
+	kv-watch --once | tail -n +2 | cut -f 3- | cmp - before
 }
 
 @test "an older front end cannot write past the log, or start" {

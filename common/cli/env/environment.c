@@ -233,7 +233,7 @@ static int take_item(void *arg, const struct item *item)
 		return err_set(KV_EPROTO, "invalid reply: unexpected key '%s'",
 			       key_text(item->key, key));
 	rest = slice_of(rest.data + r->prefix.len, rest.len - r->prefix.len);
-	if (is_folder(item) && (rest.len == 0 || r->environment->skips_folders))
+	if (is_folder(item))
 		return 0;
 	if (item->part && slice_eq(item->key, buf_slice(&r->previous)))
 		return 0;

@@ -18,7 +18,7 @@ struct variable;
 
 /* Starts as {0}. */
 struct environment {
-	bool keeps_case, skips_folders;
+	bool keeps_case;
 	struct buf allowed;	     /* patterns, each followed by a NUL */
 	struct variable **variables; /* sorted by name, once they are read */
 	size_t count, cap;

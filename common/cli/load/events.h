@@ -1,5 +1,5 @@
 /*
- * events.h - the format changes: the lines of kv-get --follow --json.
+ * events.h - the format changes: the lines of kv-watch --json.
  */
 #ifndef LOAD_EVENTS_H
 #define LOAD_EVENTS_H

@@ -1,5 +1,5 @@
 /*
- * replay.h - applies the change stream of kv-get --follow --json to a store.
+ * replay.h - applies the change stream of kv-watch --json to a store.
  *
  * Nothing of a source commit is written before its last line has been read.
  * Commits that arrive together share one atomic write, so the store only passes

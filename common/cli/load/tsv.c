@@ -142,7 +142,7 @@ static int check_format(struct source *s, struct tsv *t, const struct change *c)
 				      "--format csv" OR_AS_IT_IS);
 	if (s->records < 4 && is_change(c))
 		return source_fail(s, KV_EDATA,
-				   "this looks like output of kv-get --follow, "
+				   "this looks like output of kv-watch, "
 				   "which needs --json there" OR_AS_IT_IS);
 	if (s->records == 0 &&
 	    memchr(c->value.data, '\t', c->value.len) != NULL)

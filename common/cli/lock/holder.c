@@ -108,13 +108,11 @@ int holder_set_backoff(struct holder *h, const char *text)
 
 void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 {
-	bool *for_worker = &h->has_worker_option;
 	struct option_row rows[] = {
 		{"no-wait", 'n', NULL,
 		 is_queue ? "exit instead of waiting"
 			  : "exit 1 instead of waiting",
-		 .given = &h->no_wait, .abbreviation = 1,
-		 .commands = "work wait"},
+		 .given = &h->no_wait, .commands = "work wait"},
 		{"nonblock", 0, NULL, "the same as --no-wait",
 		 .given = &h->no_wait},
 		{"keep-env", 0, NULL,
@@ -128,26 +126,31 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 		 .optional = true, .commands = "work wait"},
 		{"status", 'E', "N", "exit with N if no command was run (1)",
 		 .small = &h->refused, .max = 255},
+		{0},
+	};
+	const struct option_row worker_rows[] = {
 		{"parallel", 'P', "N", "run up to N jobs at once (1)",
-		 .given = for_worker, .small = &h->each.workers, .min = 1,
-		 .max = WORKERS_MAX, .abbreviation = 1},
+		 .small = &h->each.workers, .min = 1, .max = WORKERS_MAX,
+		 .commands = "work"},
 		{"tries", 0, "N",
 		 "give up on a job after N failures; see --dead",
-		 .given = for_worker, .small = &h->queue.limit, .min = 1,
-		 .max = JOB_TRIES_MAX},
+		 .small = &h->queue.limit, .min = 1, .max = JOB_TRIES_MAX,
+		 .commands = "work"},
 		{"drain", 0, "SIGNAL",
 		 "on this signal, finish the running jobs and exit (URG)",
-		 .given = for_worker, .take = take_drain},
+		 .take = take_drain, .commands = "work"},
 		{"dead", 0, "PREFIX",
 		 "where jobs are moved when they are given up",
-		 .given = for_worker, .slice = &h->queue.dead,
-		 .take = take_dead, .commands = "work retry"},
+		 .slice = &h->queue.dead, .take = take_dead,
+		 .commands = "work retry"},
 		{0},
 	};
 
 	for (struct option_row *row = rows; row->name != NULL; row++)
 		row->commands = row->commands != NULL ? row->commands : "work";
 	options_add(o, rows, h);
+	if (is_queue)
+		options_add(o, worker_rows, h);
 }
 
 int holder_check_options(struct holder *h)
@@ -165,9 +168,8 @@ int holder_check_options(struct holder *h)
 			       "--no-wait and --wait are mutually exclusive");
 	if (h->no_wait)
 		h->wait_ms = 0;
-	if ((q->limit != 0) != (q->dead.len != 0))
-		return err_set(KV_EUSAGE,
-			       "--tries and --dead must be given together");
+	if (q->limit == 0 && q->dead.len != 0)
+		return err_set(KV_EUSAGE, "--dead requires --tries");
 	return job_check_limit(&take);
 }
 

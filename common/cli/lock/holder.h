@@ -22,13 +22,11 @@ struct holder {
 	bool quiet; /* do not report that the lock is held */
 	bool no_wait;
 	bool keeps_env, foreground;
-	bool has_worker_option;
 };
 
 void holder_init(struct holder *h, char **main_argv);
 
-/* Adds the options of a lock and of a worker. In kv-queue they are for "work".
- */
+/* Adds the options of a lock, or those of "kv-queue work". */
 void holder_add_options(struct options *o, struct holder *h, bool is_queue);
 
 /* 0 or KV_E... with err_text(). */

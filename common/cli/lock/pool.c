@@ -1,5 +1,5 @@
 /*
- * pool.c - kv-lock --each -P: several workers under one supervisor.
+ * pool.c - kv-queue work -P: several workers under one supervisor.
  *
  * Each worker is a process with its own connection, guard and reaper, so a job
  * that kills its worker harms no other. The workers have their own process

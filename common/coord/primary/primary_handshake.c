@@ -312,7 +312,7 @@ static int check_cluster(struct primary *p, const struct peer_hello *hello)
 			       "mode mismatch: '%s' at %s runs with --mode %s, "
 			       "but '%s' does not",
 			       hello->name, hello->address,
-			       hello->masterless ? "masterless" : "primary",
+			       hello->masterless ? "masterless" : "raft",
 			       p->options.node);
 	if (hello->cluster_id == 0 && p->state.cluster_id == 0)
 		return err_set(KV_EPERM,

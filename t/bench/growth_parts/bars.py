@@ -25,7 +25,7 @@ def short_waits(results, column):
     """Only a GET is held to this in every mode."""
     return bar(f"longest wait of a {WAITS[column]}: 50 ms",
                [r for r in results if getattr(r, column) is not None
-                and (column == "wait_ms" or r.mode in ("solo", "primary"))],
+                and (column == "wait_ms" or r.mode in ("solo", "raft"))],
                lambda r: getattr(r, column) <= 50,
                lambda r: f"{getattr(r, column):.1f} ms")
 

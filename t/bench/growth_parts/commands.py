@@ -10,8 +10,8 @@ from .servers import CHUNK, KV_MODES, wait_until
 
 ALL_MODES = (*KV_MODES, "valkey", "kvrocks")
 SHARDED = ("masterless", "ceph")
-SEARCHED = ("solo", "primary", "masterless")
-TYPED = ("solo", "primary", "valkey", "kvrocks")
+SEARCHED = ("solo", "raft", "masterless")
+TYPED = ("solo", "raft", "valkey", "kvrocks")
 GLOB = "session:*-abcd-*"  # about three keys in 65,536
 JOBS = 500
 EXPIRY_SECONDS = 10
@@ -207,7 +207,7 @@ COMMANDS = [
     Command("prefix-count",
             lambda s, n: expect("keys", s.count("session:us:"), n // 2),
             memory_bar=True),
-    Command("ls", list_level, ("solo", "primary"), memory_bar=True),
+    Command("ls", list_level, ("solo", "raft"), memory_bar=True),
     Command("keys", lambda s, n: f"{len(resp(s.port, 'KEYS', GLOB))} keys",
             ALL_MODES),
     Command("scan", scan, ALL_MODES),
@@ -215,13 +215,13 @@ COMMANDS = [
     # Kvrocks would take 9 GiB for it.
     Command("multi-append", multi_append, (*KV_MODES, "valkey")),
     Command("bulk", bulk, may_refuse=SHARDED),
-    Command("expiry", mass_expiry, ("solo", "primary", "masterless", "valkey"),
+    Command("expiry", mass_expiry, ("solo", "raft", "masterless", "valkey"),
             prepare_expiry),
     Command("expiry-rate", expiry_rate, ("masterless",)),
-    Command("queue", work_queue, ("solo", "primary"), prepare_queue),
+    Command("queue", work_queue, ("solo", "raft"), prepare_queue),
     Command("queue-delayed",
             lambda s, n: work_queue(s, n, "later:", "delayed"),
-            ("solo", "primary"), prepare_delayed_queue),
+            ("solo", "raft"), prepare_delayed_queue),
     Command("types-load", typed.fill, TYPED),
     Command("types-lookup", typed.look_up, TYPED),
     Command("types-read", typed.read_whole, TYPED),

@@ -11,7 +11,7 @@ import time
 
 from .clients import BUILD, LIMIT, Connection, Failed, records, resp, run
 
-KV_MODES = ("solo", "primary", "masterless", "ceph")
+KV_MODES = ("solo", "raft", "masterless", "ceph")
 PROGRAMS = {"ceph": "ceph-osd", "valkey": "valkey-server",
             "kvrocks": "kvrocks"}
 OPTIONS = shlex.split(os.environ.get("SERVE_OPTIONS", ""))
@@ -94,7 +94,7 @@ class Service:
             if self.mode == "ceph":
                 self.ceph_conf = self.start_ceph(stack)
             self.ports = free_ports(
-                3 if self.mode in ("primary", "masterless") else 1)
+                3 if self.mode in ("raft", "masterless") else 1)
             self.nodes = [Node(port, f"{self.dir}/n{i}.log", self.command(i))
                           for i, port in enumerate(self.ports)]
             stack.callback(self.stop, kill=True)
@@ -167,12 +167,12 @@ class Service:
             return leaders
 
         self.port = self.ports[0]
-        if self.mode == "primary":
+        if self.mode == "raft":
             wait_until("a leader", found)
 
     def term(self):
         """The Raft term, or None in a mode without elections."""
-        if self.mode != "primary":
+        if self.mode != "raft":
             return None
         return max(int(self.info(port)["term"]) for port in self.ports)
 
