@@ -417,6 +417,8 @@ int main(int argc, char **argv)
 			    o.operands[0]);
 	if (r == 0)
 		r = check_options(&b, command);
+	if (r == 0 && b.svg != NULL)
+		r = bench_check_plot();
 	if (r != 0)
 		return program_fail(r);
 	b.command = command->run;

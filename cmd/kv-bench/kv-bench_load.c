@@ -153,18 +153,6 @@ static int bench_step(const struct load_plan *plan, const char *label,
 	return r;
 }
 
-static int draw(const char *path, const struct report *report)
-{
-	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-	struct out out;
-
-	if (fd < 0)
-		return err_sys(errno, "cannot write '%s'", path);
-	out_init(&out, fd, path);
-	report_write_chart(&out.buf, report);
-	return out_close(&out);
-}
-
 /* Prints in the form that the options ask for, `table` instead of the text for
  * people, and draws the picture. */
 static int bench_print(const struct bench *b, const struct report *report,
@@ -187,7 +175,7 @@ static int bench_print(const struct bench *b, const struct report *report,
 		else
 			report_write_text(&out->buf, report);
 	}
-	return b->svg != NULL ? draw(b->svg, report) : 0;
+	return b->svg != NULL ? bench_plot(b->svg, report) : 0;
 }
 
 /* What the numbers say about the server, as a result with err_text(): 0,

@@ -34,6 +34,10 @@ struct bench {
 	bool service_time; /* the picture has it, too */
 };
 
+/* These return 0 or KV_E... with err_text(). */
+int bench_check_plot(void);
+int bench_plot(const char *path, const struct report *report);
+
 /* The commands. */
 int bench_tour(struct bench *b, struct out *out);
 int bench_load(struct bench *b, struct out *out);

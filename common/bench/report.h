@@ -75,7 +75,7 @@ void report_write_hdr(struct buf *out, const struct report *r);
 /* One line a step, and how its throughput went if `sparks`. */
 void report_write_table(struct buf *out, const struct report *r, bool sparks);
 
-/* An SVG picture; see chart.c. */
+/* A gnuplot script that prints an SVG picture. */
 void report_write_chart(struct buf *out, const struct report *r);
 
 #endif

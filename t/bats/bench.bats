@@ -284,6 +284,13 @@ facts=(server durability CPU kernel 'file system' seed)
 	done
 	grep -Eq '>[0-9]+ (µs|ms|s)<' curve.svg
 	run -74 quick --svg nowhere/curve.svg
+	run -74 quick --svg /dev/full
+}
+
+@test "--svg is refused before the run if gnuplot is missing" {
+	run -69 env PATH="$BUILD" kv-bench load -d s --svg curve.svg
+	assert_output --partial gnuplot-nox
+	[ ! -e s ]
 }
 
 # bats test_tags=full
@@ -293,16 +300,10 @@ facts=(server durability CPU kernel 'file system' seed)
 	grep -qF 'reads: response time' curve.svg
 	grep -qF 'writes: response time' curve.svg
 	run -1 grep -c 'service time' curve.svg
-	# Those of the percentiles have marks, those of the rates have none.
-	sed -n 's/.*<circle.* fill="\(#[^"]*\)".*/\1/p' curve.svg | sort -u >marked
-	sed -n 's/.*<polyline.* stroke="\(#[^"]*\)".*/\1/p' curve.svg |
-		sort -u >drawn
-	[ "$(wc -l <marked)" -eq 3 ]
-	[ "$(wc -l <drawn)" -eq 5 ]
-	# Rates by factors. The axis spans the rates that were reached.
-	ticks=$(sed -En 's/.*>([0-9]+k?)<.*/\1/p' curve.svg | awk '!seen[$0]++' | xargs)
-	[[ $ticks == *' '* ]]
-	[[ ' 1 2 5 10 20 50 100 200 500 1k 2k 5k ' == *" $ticks "* ]]
+	# Three greys for the percentiles, and a colour for each rate.
+	grep -o "<path stroke='rgb([^)]*)'" curve.svg | grep -v '221, 221, 221' | sort -u >inks
+	[ "$(wc -l <inks)" -eq 5 ]
+	grep -q '>1k<' curve.svg
 	quick --rate 2000 --service-time --svg curve.svg >/dev/null
 	grep -qF 'dashed: service time' curve.svg
 }
