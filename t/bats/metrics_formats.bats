@@ -73,9 +73,9 @@ on_each_node() {
 
 @test "each request chooses its format, from all of its Accept lines" {
 	start_server
-	http 'HEAD /metrics HTTP/1.1' 'Accept: text/plain;q=0.5' 'accept: */*;q=0.1' '' \
+	http 'HEAD /metrics HTTP/1.1' 'Accept: Text/Plain;q=0.5' 'accept: */*;q=0.1' '' \
 		'HEAD /metrics HTTP/1.1' '' \
-		'HEAD /metrics HTTP/1.1' 'Accept: */*' | tr -d '\r' >heads
+		'HEAD /metrics HTTP/1.1' 'Accept: application/openmetrics-text' 'Accept: text/plain' | tr -d '\r' >heads
 	run -0 sed -n 's/^Content-Type: //p' heads
 	assert_output - <<-'EOT'
 		text/plain; version=0.0.4; charset=utf-8

@@ -7,7 +7,6 @@
 #include "serve/metrics/http_session.h"
 
 #include "serve/loop/users.h"
-#include "serve/metrics/field.h"
 #include "serve/node/node.h"
 #include "txn/rights.h"
 
@@ -35,10 +34,24 @@ struct http {
 	const char *host; /* the server's name for itself */
 	bool is_rebound;  /* see is_own_name() */
 	struct ask ask;
-	struct accept accept;
+	bool accepts_plain, accepts_open; /* by the Accept lines so far */
 	struct slice token; /* of the request under way; data is NULL: none */
 	struct buf out;
 };
+
+/* Both ignore case. */
+static bool field_is(struct slice s, const char *word)
+{
+	return s.len == strlen(word) && strncasecmp(s.data, word, s.len) == 0;
+}
+
+static bool mentions(struct slice s, const char *word)
+{
+	for (size_t len = strlen(word); s.len >= len; s = slice_from(s, 1))
+		if (field_is(slice_of(s.data, len), word))
+			return true;
+	return false;
+}
 
 static void *open_http(struct parser *parser, uint64_t id)
 {
@@ -76,6 +89,9 @@ static bool settle(void *own, struct feed *feed)
 /* ---- replies ---- */
 
 #define PLAIN "text/plain; charset=utf-8"
+#define PROMETHEUS "text/plain; version=0.0.4; charset=utf-8"
+#define OPEN_METRICS \
+	"application/openmetrics-text; version=1.0.0; charset=utf-8"
 #define LENGTH_DIGITS 10
 
 /* Appends the head; returns where the body begins. Headers may follow the text
@@ -211,7 +227,9 @@ void http_write_info(struct buf *out, const struct hub *hub,
 		write_ready(out, reply, &ask);
 	} else {
 		body = begin_reply(out, "200 OK",
-				   metrics_content_type(ask.format), &ask);
+				   ask.format == METRICS_OPEN ? OPEN_METRICS
+							      : PROMETHEUS,
+				   &ask);
 		metrics_write(out, hub, reply, ask.format);
 		end_reply(out, body, &ask);
 	}
@@ -313,18 +331,20 @@ static bool read_field(struct http *h, struct slice line)
 	if (colon == NULL)
 		return false;
 	name = slice_of(line.data, (size_t)(colon - line.data));
-	value = field_trim(slice_of(colon + 1, line.len - name.len - 1));
+	value = slice_trim(slice_of(colon + 1, line.len - name.len - 1));
 	if (field_is(name, "Content-Length"))
 		return slice_eq(value, slice_str("0"));
 	if (field_is(name, "Host") && !is_own_name(h, value))
 		h->is_rebound = true;
-	if (field_is(name, "Accept"))
-		accept_add(&h->accept, value);
+	if (field_is(name, "Accept")) {
+		h->accepts_plain |= mentions(value, "text/plain");
+		h->accepts_open |= mentions(value, "openmetrics");
+	}
 	if (field_is(name, "Connection") && field_is(value, "close"))
 		h->ask.last = true;
 	if (field_is(name, "Authorization") && value.len > 7 &&
 	    strncasecmp(value.data, "Bearer ", 7) == 0)
-		h->token = field_trim(slice_of(value.data + 7, value.len - 7));
+		h->token = slice_trim(slice_of(value.data + 7, value.len - 7));
 	return !field_is(name, "Transfer-Encoding");
 }
 
@@ -365,7 +385,9 @@ static enum feed_result answer(struct http *h, struct feed *feed)
 	bool denied = rebound ||
 		      (h->ask.page == PAGE_METRICS && !may_see(h, feed->login));
 
-	h->ask.format = (unsigned char)accept_choose(&h->accept);
+	h->ask.format = h->accepts_plain && !h->accepts_open
+				? METRICS_PROMETHEUS
+				: METRICS_OPEN;
 	feed->tag = slice_of(&h->ask, sizeof(h->ask));
 	if (!denied && h->ask.page != PAGE_LIVE && h->ask.page != PAGE_LEADER) {
 		feed->rights = NULL;
@@ -411,7 +433,7 @@ static enum feed_result feed_http(void *own, struct feed *feed)
 
 	h->token = slice_of(NULL, 0);
 	h->is_rebound = false;
-	h->accept = (struct accept){0};
+	h->accepts_plain = h->accepts_open = false;
 	if (take_line(&rest, &line)) {
 		if (!read_first(h, line))
 			return refuse(feed);

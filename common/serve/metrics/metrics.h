@@ -11,9 +11,13 @@
 #define SERVE_METRICS_H
 
 #include "base/buf.h"
-#include "serve/metrics/accept.h"
 #include "serve/metrics/disk_watch.h"
 #include "txn/request.h"
+
+enum metrics_format {
+	METRICS_OPEN,	    /* OpenMetrics 1.0 */
+	METRICS_PROMETHEUS, /* Prometheus text 0.0.4 */
+};
 
 struct hub;
 
