@@ -7,7 +7,6 @@
 #include "proto/json/json_read.h"
 #include "search/text/json_scan.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 const char *format_extension(struct slice key, struct slice value)
@@ -30,21 +29,8 @@ const char *format_extension(struct slice key, struct slice value)
 		    slice_eq(slice_from(key, key.len - end.len), end))
 			return known[i];
 	}
-	if (slice_has_prefix(value, slice_str("<?xml")))
-		return ".xml";
-	if (slice_has_prefix(value, slice_str("---\n")))
-		return ".yaml";
 	/* Editors recognise a script by its first line. */
 	return slice_has_prefix(value, slice_str("#!")) ? "" : ".txt";
-}
-
-static int check_json(struct slice text)
-{
-	while (text.len != 0 && isspace((unsigned char)text.data[text.len - 1]))
-		text.len--;
-	while (text.len != 0 && isspace((unsigned char)text.data[0]))
-		text = slice_from(text, 1);
-	return json_check_syntax(text);
 }
 
 /* Search accepts more than RFC 8259, such as JSON Lines. The result has to meet
@@ -52,7 +38,9 @@ static int check_json(struct slice text)
 bool format_breaks_json(struct slice before, struct slice after)
 {
 	char why[ERR_TEXT_MAX];
-	int r = json_scan_valid(before) ? check_json(after) : 0;
+	int r = json_scan_valid(before)
+			? json_check_syntax(slice_strip(after, WHITE_SPACE))
+			: 0;
 
 	if (r == 0)
 		return false;
@@ -62,7 +50,7 @@ bool format_breaks_json(struct slice before, struct slice after)
 	else
 		snprintf(why, sizeof(why), "is no longer JSON (%s)",
 			 err_text());
-	if (check_json(before) != 0) {
+	if (json_check_syntax(slice_strip(before, WHITE_SPACE)) != 0) {
 		if (json_scan_valid(after))
 			return false;
 		snprintf(why, sizeof(why), "is no longer JSON");

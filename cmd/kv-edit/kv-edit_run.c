@@ -5,17 +5,12 @@
 
 #include "kv-edit_format.h"
 
-#include "base/clock.h"
 #include "base/input.h"
 #include "cli/program.h"
 #include "cli/reaper.h"
 
 #include <sys/mman.h>
 #include <sys/wait.h>
-
-/* A faster editor is a program such as sed, and nobody may be there to answer
- * a question. */
-#define PERSON_MIN_MS 1000u
 
 struct editing {
 	char *path;
@@ -156,7 +151,6 @@ static int ask_what_now(const struct editing *e)
 static int edit_file(struct editing *e, struct slice text, struct buf *result,
 		     bool *is_new, bool *force)
 {
-	const uint64_t start_ms = clock_monotonic_ms();
 	int answer = 'e';
 
 	while (answer == 'e') {
@@ -173,7 +167,6 @@ static int edit_file(struct editing *e, struct slice text, struct buf *result,
 		if (r != 0 || !*is_new || *force ||
 		    tcgetpgrp(STDIN_FILENO) != getpgrp() ||
 		    !isatty(STDERR_FILENO) ||
-		    clock_monotonic_ms() - start_ms < PERSON_MIN_MS ||
 		    !format_breaks_json(text, buf_slice(result)))
 			return r;
 		answer = ask_what_now(e);

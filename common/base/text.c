@@ -68,6 +68,15 @@ static int refuse_packed(const struct text_input *t, struct slice s)
 			"%s is an RDB file: start redis-server on it, and "
 			"use 'kv-set --bulk --from-redis ADDRESS'",
 			t->name);
+	if (t->declared == NULL && s.len >= 4 &&
+	    (s.data[0] == 0) != (s.data[1] == 0) &&
+	    (s.data[0] == 0) == (s.data[2] == 0) &&
+	    (s.data[1] == 0) == (s.data[3] == 0))
+		return err_set(KV_EDATA,
+			       "%s may be UTF-16 without a byte order mark: "
+			       "convert it with iconv, "
+			       "or import it with --encoding UTF-16%s",
+			       t->name, s.data[0] == 0 ? "BE" : "LE");
 	if (STARTS(s, "PK\3\4") || STARTS(s, "\xd0\xcf\x11\xe0"))
 		return err_set(KV_EDATA,
 			       "%s is a spreadsheet, document or zip archive: "
@@ -76,13 +85,9 @@ static int refuse_packed(const struct text_input *t, struct slice s)
 	return 0;
 }
 
-/* NULL: UTF-8. Without a byte order mark, two ASCII characters show UTF-16. */
+/* By the byte order mark; NULL: it has none, or that of UTF-8. */
 static const char *wide_encoding(struct slice s)
 {
-	const signed char *p = (const signed char *)s.data;
-
-	if (p == NULL)
-		return NULL;
 	if (STARTS(s, "\xff\xfe\0\0"))
 		return "UTF-32LE";
 	if (STARTS(s, "\0\0\xfe\xff"))
@@ -90,10 +95,6 @@ static const char *wide_encoding(struct slice s)
 	if (STARTS(s, "\xff\xfe"))
 		return "UTF-16LE";
 	if (STARTS(s, "\xfe\xff"))
-		return "UTF-16BE";
-	if (s.len >= 4 && p[0] > 0 && p[1] == 0 && p[2] > 0 && p[3] == 0)
-		return "UTF-16LE";
-	if (s.len >= 4 && p[0] == 0 && p[1] > 0 && p[2] == 0 && p[3] > 0)
 		return "UTF-16BE";
 	return NULL;
 }

@@ -1,10 +1,11 @@
 /*
  * text.h - reads text files as editors and spreadsheets save them.
  *
- * Decoding removes a byte order mark, converts UTF-16 and UTF-32 to UTF-8, and
- * turns CRLF into LF. A lone CR ends a line only in a file without LF, or as
- * the last byte. All other bytes pass unchanged, whether or not they are UTF-8.
- * Compressed input is KV_EDATA, with the command that decompresses it.
+ * Decoding removes a byte order mark, converts what that or the caller
+ * declares to UTF-8, and turns CRLF into LF. A lone CR ends a line only in a
+ * file without LF, or as the last byte. All other bytes pass unchanged, whether
+ * or not they are UTF-8. Compressed input is KV_EDATA, with the command that
+ * decompresses it.
  *
  * Functions return 0 or KV_E... with err_text(), unless noted.
  */
@@ -29,7 +30,7 @@ enum text_state {
 struct text_input {
 	/* The command to name after the pipe for compressed input; or NULL. */
 	const char *consumer;
-	/* The encoding, unless the text shows that it is Unicode; or NULL. */
+	/* The encoding, unless the text has a byte order mark; or NULL. */
 	const char *declared;
 	/* Called before each read, which may block; or NULL. */
 	void (*before_read)(void *arg, int fd);

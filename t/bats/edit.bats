@@ -122,7 +122,7 @@ setup() {
 # bats test_tags=full
 @test "a person who breaks JSON can edit again, quit or store it" {
 	# It is as slow as a person, and removes one character.
-	export EDITOR='sleep 1; sed -i "s/.]/]/"'
+	export EDITOR='sed -i "s/.]/]/"'
 	kv-set k '[1,2,3]'
 	run -0 script -qec 'kv-edit k' /dev/null <<<$'what\n'
 	[ "$(kv-get k)" = '[1,2]' ]
