@@ -150,7 +150,7 @@ static void collect_members(struct table *t, struct slice value)
 				continue;
 			c->seen = true;
 			c->end = json_is_container(v.text)
-					 ? json_scan_skip(at, v.end)
+					 ? json_skip_value(at, v.end, NULL)
 					 : at + v.text.len;
 			if (c->count++ == 0) {
 				c->first = slice_of(at, (size_t)(c->end - at));

@@ -91,4 +91,14 @@ static inline void bytes_copy(char *to, const char *from, size_t n)
 	put_le64(to + n - 8, get_le64(from + n - 8));
 }
 
+/* Of a hexadecimal digit; -1 if it is none. */
+static inline int hex_value(char c)
+{
+	if (c >= '0' && c <= '9')
+		return c - '0';
+	if (c >= 'a' && c <= 'f')
+		return c - 'a' + 10;
+	return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
 #endif

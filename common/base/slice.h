@@ -69,4 +69,33 @@ static inline bool slice_has_prefix(struct slice s, struct slice prefix)
 		memcmp(s.data, prefix.data, prefix.len) == 0);
 }
 
+#define WHITE_SPACE " \t\r\n"
+
+static inline bool byte_is_among(char c, const char *set)
+{
+	while (*set != '\0' && *set != c)
+		set++;
+	return *set != '\0';
+}
+
+/* Without the bytes of `set` at its end, or at both ends. */
+static inline struct slice slice_strip_end(struct slice s, const char *set)
+{
+	while (s.len != 0 && byte_is_among(s.data[s.len - 1], set))
+		s.len--;
+	return s;
+}
+
+static inline struct slice slice_strip(struct slice s, const char *set)
+{
+	while (s.len != 0 && byte_is_among(s.data[0], set))
+		s = slice_from(s, 1);
+	return slice_strip_end(s, set);
+}
+
+static inline struct slice slice_trim(struct slice s)
+{
+	return slice_strip(s, " \t");
+}
+
 #endif

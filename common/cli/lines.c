@@ -200,13 +200,3 @@ int lines_next(struct lines *l, struct slice *item)
 	} while (r == 0 && item->len == 0);
 	return r == 0 ? 1 : r;
 }
-
-struct slice slice_trim(struct slice s)
-{
-	while (s.len != 0 && (s.data[0] == ' ' || s.data[0] == '\t'))
-		s = slice_from(s, 1);
-	while (s.len != 0 &&
-	       (s.data[s.len - 1] == ' ' || s.data[s.len - 1] == '\t'))
-		s.len--;
-	return s;
-}

@@ -43,7 +43,4 @@ const char *line_find_unescaped(struct slice text);
 /* After it: whether the text was JSON, and no longer is. */
 bool line_is_broken_json(struct slice text);
 
-/* Without spaces and tabs at both ends. */
-struct slice slice_trim(struct slice s);
-
 #endif

@@ -225,26 +225,16 @@ int members_parse(struct members *m, const char *text)
 	}
 }
 
-static size_t trim(const char **text, size_t len)
-{
-	while (len != 0 && strchr(" \t\r", (*text)[len - 1]) != NULL)
-		len--;
-	while (len != 0 && strchr(" \t", **text) != NULL) {
-		(*text)++;
-		len--;
-	}
-	return len;
-}
-
 static int parse_lines(struct members *m, const char *text, const char *path)
 {
 	unsigned number = 1;
 
 	for (; *text != '\0'; number++) {
-		const char *line = text, *end = text + strcspn(text, "\n");
-		size_t len = trim(&line, strcspn(text, "#\n"));
+		const char *end = text + strcspn(text, "\n");
+		struct slice line = slice_strip(
+			slice_of(text, strcspn(text, "#\n")), WHITE_SPACE);
 
-		if (len != 0 && add_text(m, line, len) != 0)
+		if (line.len != 0 && add_text(m, line.data, line.len) != 0)
 			return err_set(KV_EUSAGE, "'%s' line %u: %s", path,
 				       number, err_text());
 		text = *end == '\n' ? end + 1 : end;

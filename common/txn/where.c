@@ -8,31 +8,21 @@
 
 #include "txn/request.h"
 
-#define BLANKS " \t\r\n"
 #define OPERATORS "=!<>"
-
-static bool is_among(char c, const char *set)
-{
-	return c != '\0' && strchr(set, c) != NULL;
-}
 
 /* The offset of the first byte that is in the set, or the length. */
 static size_t find_any(struct slice text, const char *set)
 {
 	size_t n = 0;
 
-	while (n < text.len && !is_among(text.data[n], set))
+	while (n < text.len && !byte_is_among(text.data[n], set))
 		n++;
 	return n;
 }
 
 static struct slice trimmed(struct slice text)
 {
-	while (text.len != 0 && is_among(text.data[0], BLANKS))
-		text = slice_from(text, 1);
-	while (text.len != 0 && is_among(text.data[text.len - 1], BLANKS))
-		text.len--;
-	return text;
+	return slice_strip(text, WHITE_SPACE);
 }
 
 static bool accept(struct slice *rest, const char *token)
@@ -50,7 +40,7 @@ static bool take_word(struct slice *rest, const char *stops,
 {
 	size_t end = 1;
 
-	if (rest->len == 0 || !is_among(rest->data[0], "\"'")) {
+	if (rest->len == 0 || !byte_is_among(rest->data[0], "\"'")) {
 		end = find_any(*rest, stops);
 		*word = (struct where_word){
 			.text = trimmed(slice_of(rest->data, end))};
@@ -91,7 +81,7 @@ static struct where_word take_name(struct slice *rest, const char *stops)
 	struct where_word name;
 
 	if (!take_word(&after, stops, &name) || name.quote == 0 ||
-	    (after.len != 0 && !is_among(after.data[0], stops))) {
+	    (after.len != 0 && !byte_is_among(after.data[0], stops))) {
 		name = (struct where_word){
 			.text = slice_of(rest->data, find_any(*rest, stops))};
 		after = slice_from(*rest, name.text.len);
@@ -143,7 +133,7 @@ static const char *take_path(struct slice *rest, const char *stops,
 		trimmed(slice_of(all.data, (size_t)(rest->data - all.data)));
 	if (path->text.len == 0)
 		return "the path is missing";
-	if (is_foreign || is_among(path->text.data[0], ".+") ||
+	if (is_foreign || byte_is_among(path->text.data[0], ".+") ||
 	    slice_has_prefix(path->text, slice_str("$.")))
 		return "a path is names joined by dots, such as items.price; "
 		       "quote one that has other characters";
@@ -156,7 +146,7 @@ static bool has_second_operator(const struct where *w)
 	struct slice rest = w->operand.text;
 
 	if (w->op < WHERE_LT)
-		rest = slice_from(rest, find_any(rest, BLANKS));
+		rest = slice_from(rest, find_any(rest, WHITE_SPACE));
 	return w->operand.quote == 0 && find_any(rest, "=<>") != rest.len;
 }
 
@@ -164,7 +154,7 @@ static const char *take_operand(struct slice rest, struct where *w)
 {
 	if (rest.len == 0 && w->op >= WHERE_LT)
 		return "the value is missing";
-	if (rest.len != 0 && is_among(rest.data[0], "=<>~"))
+	if (rest.len != 0 && byte_is_among(rest.data[0], "=<>~"))
 		return "the operators are =, !=, <, <=, > and >=; quote a "
 		       "value that begins like one";
 	if (!take_word(&rest, "", &w->operand))
@@ -182,7 +172,7 @@ static bool is_phrase(struct slice path)
 		struct where_word name = where_take_name(&path);
 
 		if (name.quote == 0 &&
-		    find_any(name.text, BLANKS "~") != name.text.len)
+		    find_any(name.text, WHITE_SPACE "~") != name.text.len)
 			return true;
 	}
 	return false;
@@ -274,12 +264,13 @@ bool where_was_meant(struct slice query)
 	enum where_op op = negative ? WHERE_EXISTS : take_operator(&rest);
 	size_t digits = 0;
 
-	while (digits < rest.len && is_among(rest.data[digits], "0123456789."))
+	while (digits < rest.len &&
+	       byte_is_among(rest.data[digits], "0123456789."))
 		digits++;
 	if (negative)
 		return digits != 0 && digits == rest.len;
 	/* Not <div>, =SUM(A1), or a quotation in a mail. */
 	return op != WHERE_EXISTS && rest.len != 0 &&
 	       ((digits != 0 && find_any(rest, ">") == rest.len) ||
-		find_any(rest, BLANKS ">(") == rest.len);
+		find_any(rest, WHITE_SPACE ">(") == rest.len);
 }

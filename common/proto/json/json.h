@@ -18,12 +18,11 @@
 
 #include "base/arena.h" /* of one parse; the next one empties it */
 #include "base/buf.h"
+#include "base/json_grammar.h"
 #include "txn/request.h"
 
 /* Limits of one line, besides KV_KEY_MAX and KV_VALUE_MAX. */
 #define JSON_ID_MAX 256u	     /* bytes of the raw text of "id" */
-#define JSON_DEPTH_MAX 32u	     /* nested objects and lists */
-#define JSON_NUMBER_MAX 63	     /* characters */
 #define JSON_LIST_MAX 4000000u	     /* members of "keys" or "items" */
 #define JSON_TTL_MAX_S 31557600000.0 /* a thousand years */
 

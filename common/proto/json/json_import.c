@@ -11,7 +11,7 @@
 
 static bool is_space(char c)
 {
-	return c == ' ' || c == '\t' || c == '\n' || c == '\r';
+	return byte_is_among(c, WHITE_SPACE);
 }
 
 /* ---- the end of a value ---- */
@@ -97,48 +97,13 @@ static int compact(struct arena *a, struct slice text, struct slice *out)
 	return 0;
 }
 
-/* As json_text(), but also for \u0000. cJSON ends a string there, so it gets a
- * byte instead that UTF-8 never has. */
-static int string_bytes(struct arena *a, const struct json_value *v,
-			struct slice *out)
-{
-	const struct slice nul = slice_str("\\u0000");
-	struct json_value masked = *v;
-	size_t n = 0;
-	char *to;
-	int code;
-
-	if (!v->escaped ||
-	    memmem(v->text.data, v->text.len, nul.data, nul.len) == NULL)
-		return json_text(a, v, out);
-	to = arena_alloc(a, 1, v->text.len + 2);
-	if (to == NULL)
-		return json_no_memory();
-	*to++ = '"';
-	for (size_t i = 0; i < v->text.len; i++)
-		if (slice_has_prefix(slice_from(v->text, i), nul)) {
-			to[n++] = '\xff';
-			i += nul.len - 1;
-		} else if ((to[n++] = v->text.data[i]) == '\\') {
-			to[n++] = v->text.data[++i];
-		}
-	to[n] = '"';
-	masked.text = slice_of(to, n);
-	code = json_text(a, &masked, out);
-	for (size_t i = 0; code == 0 && i < out->len; i++)
-		to[i] = out->data[i] == '\xff' ? '\0' : out->data[i];
-	out->data = to;
-	return code;
-}
-
 static int value_text(struct arena *a, const struct json_value *v,
 		      struct slice *out)
 {
 	if (v->type == 'n')
 		return err_set(KV_EDATA, "the value is null: write \"\" or "
 					 "\"null\", or leave the key out");
-	return v->type == '"' ? string_bytes(a, v, out)
-			      : compact(a, v->text, out);
+	return v->type == '"' ? json_text(a, v, out) : compact(a, v->text, out);
 }
 
 int json_import_value(struct arena *a, struct slice text, struct slice *out)
@@ -175,10 +140,10 @@ static int find_member(struct arena *a, struct slice text, struct slice name,
 	unsigned found = 0;
 
 	json_read_line(&r, text);
-	r.allows_nul = true;
+	r.strict.allows_nul = true;
 	while (json_next(&r, &m)) {
 		struct slice plain = {0};
-		int code = string_bytes(a, &m.name, &plain);
+		int code = json_text(a, &m.name, &plain);
 
 		if (code != 0)
 			return code;

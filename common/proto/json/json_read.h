@@ -4,9 +4,7 @@
  *
  * Each is checked in full: this accepts exactly what RFC 8259 does, less what
  * the protocol does not carry. A string without escapes is then used where it
- * lies. What any other value stands for, cJSON says; what cJSON is too generous
- * with has been refused by then: bytes that are not UTF-8, "\u0000" (which it
- * takes for the end of a string), control characters, numbers like "01".
+ * lies.
  *
  * cJSON could make a tree of all of it. That took 400,000 instructions for a
  * bulk_set of 100 records and 630,000 for a reply with as many, where this
@@ -32,12 +30,9 @@ struct json_member {
 
 struct json_reader {
 	const char *start, *at, *end;
-	struct slice name; /* of the member that was met last, for messages */
-	unsigned depth;
+	struct json_strict strict;
 	char closes; /* '}' or ']' */
 	bool begun;
-	bool allows_nul;  /* "\u0000", which json_text() cannot decode */
-	bool syntax_only; /* see json_check_syntax() */
 	int code; /* KV_EDATA, with err_text(), if something was refused */
 };
 

@@ -8,20 +8,6 @@
 #include <sys/param.h>
 #include <utf8proc.h>
 
-const char *json_skip_utf8(const char *p, const char *end)
-{
-	while (p < end && (unsigned char)*p >= 0x80) {
-		utf8proc_int32_t c;
-		utf8proc_ssize_t n = utf8proc_iterate(
-			(const utf8proc_uint8_t *)p, end - p, &c);
-
-		if (n <= 0)
-			return NULL;
-		p += n;
-	}
-	return p;
-}
-
 static inline bytes16 is_nul_or_not_ascii(bytes16 v)
 {
 	return v <= 0;

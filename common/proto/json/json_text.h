@@ -4,25 +4,9 @@
 #ifndef PROTO_JSON_TEXT_H
 #define PROTO_JSON_TEXT_H
 
-#include "base/algo/byte_scan.h"
 #include "base/buf.h"
 #include "base/bytes.h"
-
-static inline bytes16 json_is_special(bytes16 v)
-{
-	return (v < ' ') | (v == '"') | (v == '\\');
-}
-
-/* The first byte from p on that does not stand for itself within a string: '"',
- * '\\', below 0x20, or not ASCII; end if all do. */
-static inline const char *json_skip_plain(const char *p, const char *end)
-{
-	return byte_scan(p, end, json_is_special);
-}
-
-/* p is at a byte that is not ASCII: the first one behind it that is, or end;
- * NULL if the bytes between are not UTF-8. */
-const char *json_skip_utf8(const char *p, const char *end);
+#include "base/json_grammar.h"
 
 /* Room for a name that a sentence shows, its end included. */
 #define JSON_SHOWN_MAX 49
@@ -64,14 +48,5 @@ bool json_parse_u64(struct slice s, uint64_t *out);
 /* What is asked for, as in "get" and "cluster_add". */
 struct request;
 struct slice json_op_name(const struct request *req);
-
-/* Of a hexadecimal digit; -1 if it is none. */
-static inline int hex_value(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 #endif

@@ -54,7 +54,7 @@ int json_vector_parse(struct slice text, struct buf *out)
 	r = (struct json_reader){.start = text.data,
 				 .at = text.data + at + 1,
 				 .end = text.data + text.len,
-				 .depth = 1,
+				 .strict.depth = 1,
 				 .closes = ']'};
 	while (code == 0 && json_next(&r, &member))
 		code = append_number(out, &member.value);

@@ -8,6 +8,8 @@
  */
 #include "proto/resp/resp_parse.h"
 
+#include "base/bytes.h"
+
 #include "base/err.h"
 #include "base/number.h"
 
@@ -152,14 +154,6 @@ static enum resp_parse read_array(struct reader *r, const char *base,
 		return result;
 	}
 	return RESP_PARSE_COMMAND;
-}
-
-static int hex_value(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c = (char)tolower((unsigned char)c);
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* What a backslash in double quotes stands for; moves *p to its last byte. */

@@ -85,7 +85,7 @@ static void consider(struct nearest_name *n, struct slice name, bool is_outer)
 /* In n->name, each name follows a dot, which is dropped for the first. */
 static int read_names(struct nearest_name *n, const struct json_values *v)
 {
-	size_t outer[JSON_SCAN_DEPTH_MAX + 1] = {0}, depth = 0;
+	size_t outer[JSON_NESTING_MAX + 1] = {0}, depth = 0;
 	struct slice string = slice_str("");
 
 	n->name.len = 0;
@@ -93,7 +93,7 @@ static int read_names(struct nearest_name *n, const struct json_values *v)
 	     at++, n->bytes++) {
 		if (*at == '"') {
 			string.data = at + 1;
-			at = json_scan_skip(at, v->end) - 1;
+			at = json_skip_value(at, v->end, NULL) - 1;
 			string.len = (size_t)(at - string.data);
 		} else if (*at == '{') {
 			outer[++depth] = n->name.len;

@@ -1,16 +1,14 @@
 /*
- * json_scan.h - what the tokenizer needs of JSON: recognising it, decoding its
- * escapes, and following the paths of its members.
+ * json_scan.h - what the tokenizer needs of JSON: recognising it, and
+ * following the paths of its members.
  */
 #ifndef SEARCH_JSON_SCAN_H
 #define SEARCH_JSON_SCAN_H
 
-#include "base/slice.h"
+#include "base/json_grammar.h"
 
 #include <stdint.h>
 
-/* A value that nests deeper is treated as plain text. */
-#define JSON_SCAN_DEPTH_MAX 1024u
 /* A member whose path has more names belongs to the member around it. */
 #define JSON_PATH_NAMES_MAX 32u
 
@@ -33,16 +31,6 @@ struct json_flat_member {
 /* Validates and splits an object of scalars without white space, such as a row
  * of a sheet, in one pass. Returns its members' number, or 0 for other text. */
 size_t json_scan_flat(struct slice value, struct json_flat_member *members);
-
-/* Decodes the escape at `at` and returns its end. A lone surrogate and an
- * invalid escape become U+FFFD. */
-const char *json_scan_escape(const char *at, const char *end, int32_t *c);
-
-/* The same as UTF-8 in `room`; advances *at. */
-struct slice json_scan_unescape(const char **at, const char *end, char room[4]);
-
-/* The end of the JSON value that begins at `at`; NULL: there is none. */
-const char *json_scan_skip(const char *at, const char *end);
 
 /* Whether the punctuation between two words of JSON ends a value and begins or
  * ends a string. No phrase continues across it. */

@@ -60,7 +60,7 @@ static void read_token(struct json_values *v)
 
 	v->at = json_is_container(slice_of(from, 1))
 			? from + 1
-			: json_scan_skip(from, v->end);
+			: json_skip_value(from, v->end, NULL);
 	assert(v->at != NULL);
 	v->text = slice_of(from, (size_t)(v->at - from));
 	while (v->at < v->end && is_filler(*v->at))
@@ -97,7 +97,7 @@ struct slice json_values_take(struct json_values *v)
 {
 	if (!json_is_container(v->text))
 		return v->text;
-	v->at = json_scan_skip(v->text.data, v->end);
+	v->at = json_skip_value(v->text.data, v->end, NULL);
 	v->depth--;
 	return slice_of(v->text.data, (size_t)(v->at - v->text.data));
 }

@@ -22,7 +22,7 @@ struct json_values {
 
 	const char *at, *end;
 	uint32_t depth;
-	uint64_t outer[JSON_SCAN_DEPTH_MAX]; /* paths of the open containers */
+	uint64_t outer[JSON_NESTING_MAX]; /* paths of the open containers */
 	const char *start;
 	size_t nflat, next;
 	struct json_flat_member flat[JSON_FLAT_MAX];

@@ -43,14 +43,6 @@ struct users {
 
 /* ---- tokens ---- */
 
-static struct slice trim(struct slice token)
-{
-	while (token.len != 0 &&
-	       strchr(" \t\r\n", token.data[token.len - 1]) != NULL)
-		token.len--;
-	return token;
-}
-
 static bool make_digest(struct slice token, unsigned char digest[TOKEN_DIGEST])
 {
 	unsigned len = 0;
@@ -65,7 +57,7 @@ int users_hash(struct slice token, char text[TOKEN_HASH_MAX])
 	unsigned char digest[TOKEN_DIGEST];
 	int len;
 
-	token = trim(text_without_bom(token));
+	token = slice_strip_end(text_without_bom(token), WHITE_SPACE);
 	if (token.len < TOKEN_MIN || token.len > TOKEN_MAX)
 		return err_set(KV_EDATA,
 			       "the token has %zu bytes but needs %u to %u "
@@ -355,7 +347,7 @@ bool users_login(struct users *users, struct login *login, const char *protocol,
 {
 	unsigned char digest[TOKEN_DIGEST];
 
-	token = trim(token);
+	token = slice_strip_end(token, WHITE_SPACE);
 	/* Release 0.2.0 hashed a byte order mark as part of the token. */
 	if (token.data != NULL && !is_known(users, name, token, digest) &&
 	    (text_without_bom(token).len == token.len ||

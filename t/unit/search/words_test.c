@@ -325,9 +325,8 @@ static uint32_t members_when_nested(uint32_t depth)
 static void depth_is_bounded(void)
 {
 	CHECK_INT(members_when_nested(3), 3);
-	CHECK_INT(members_when_nested(JSON_SCAN_DEPTH_MAX),
-		  JSON_PATH_NAMES_MAX);
-	CHECK_INT(members_when_nested(JSON_SCAN_DEPTH_MAX + 1), 0);
+	CHECK_INT(members_when_nested(JSON_NESTING_MAX), JSON_PATH_NAMES_MAX);
+	CHECK_INT(members_when_nested(JSON_NESTING_MAX + 1), 0);
 }
 
 static void snippets_show_decoded_text(void)
