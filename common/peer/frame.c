@@ -34,6 +34,7 @@ static const struct form {
 	[FRAME_ECHO] = {{1, 8, 1}, true, false},
 	[FRAME_SENTINEL_PORT] = {{8, 2}, true, false},
 	[FRAME_SURVIVOR] = {{8, 8}, true, false},
+	[FRAME_CRAMPED] = {{8, 8, 8}, true, false},
 	[FRAME_HELLO] = {{0}, true, true},
 	[FRAME_PROOF] = {{0}, true, true},
 	[FRAME_REFUSAL] = {{4}, true, true},

@@ -23,7 +23,7 @@
  *		(coord/primary/primary_founding.c)
  *	10	forwarded RESP commands have receipts (proto/resp/receipt.h)
  *	11	FRAME_HEALTH has a state, and a forwarded error its cause; a
- *		leader sends FRAME_SURVIVOR to learners
+ *		leader sends FRAME_SURVIVOR to learners; FRAME_CRAMPED
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -33,6 +33,7 @@
 #define PROTOCOL_LOWEST 10u
 #define PROTOCOL_HIGHEST 11u
 #define PROTOCOL_SURVIVOR 11u
+#define PROTOCOL_CRAMPED 11u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -75,6 +76,9 @@ enum frame_kind {
 	FRAME_ECHO = 27,
 	FRAME_SENTINEL_PORT = 28, /* a notice: the sender has one */
 	FRAME_SURVIVOR = 29, /* its last write (peer/last_write.h); or zeros */
+	/* A snapshot does not fit beside this node's store: replace the node if
+	 * it would fit in so many bytes. */
+	FRAME_CRAMPED = 30,
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */
@@ -137,6 +141,7 @@ struct frame {
 		} whole;
 		struct {
 			uint64_t node, dir_id;
+			uint64_t capacity; /* of FRAME_CRAMPED */
 		} repair;
 		struct {
 			uint64_t node;

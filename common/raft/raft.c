@@ -362,7 +362,8 @@ bool raft_wants(const struct raft *r, uint64_t index, uint64_t term)
 {
 	uint64_t ours;
 
-	if (r->full && index > r->persisted && index >= r->commit)
+	if (r->full && r->role == RAFT_FOLLOWER && index > r->persisted &&
+	    index >= r->commit)
 		return true;
 	return index > r->commit &&
 	       !(log_term(&r->log, index, &ours) && ours == term);

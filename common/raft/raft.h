@@ -267,8 +267,8 @@ void raft_trimmed(struct raft *r, uint64_t first);
 
 /* Whether a snapshot that ends there is still of use: to be asked right before
  * it replaces what this node has. It is not once the log has that entry: what
- * is behind it may have been acknowledged, and must stay. On a full disk, only
- * entries that are durable count. */
+ * is behind it may have been acknowledged, and must stay. Of a full follower,
+ * only durable entries count; a candidate has asked for votes with all. */
 bool raft_wants(const struct raft *r, uint64_t index, uint64_t term);
 
 /* Entries from `index` on, which RAFT_STORE was to append just now, could not

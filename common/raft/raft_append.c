@@ -283,7 +283,8 @@ static bool needs_snapshot(const struct raft *r, const struct peer *p,
 			   uint64_t prev)
 {
 	return prev < lowest_prev(r) ||
-	       (p->full && p->match < r->snapshot_below);
+	       (p->full && p->match < r->snapshot_below &&
+		p->match < r->commit);
 }
 
 static void on_accepted(struct raft *r, struct peer *p, uint64_t index)

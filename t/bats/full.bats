@@ -504,6 +504,17 @@ outgrow() {
 	run ! grep snapshot n1.log
 }
 
+@test "a follower is not erased for a snapshot that its whole disk cannot hold" {
+	outgrow 50000
+	id=$(node_info n1 node_id)
+	has_tried() { [ "$(grep -c 'cannot receive a snapshot' n1.log)" -ge 4 ]; }
+	eventually has_tried
+	kill_node n2
+	mount -o remount,size=200m n1
+	eventually kv-set -a "127.0.0.1:${ports[n3]}" after 1
+	assert_equal "$(node_info n1 node_id)" "$id"
+}
+
 @test "adding the space that a refusal names is enough" {
 	small_disk 64m disk
 	seq -f $'k%g\t'"$(printf %01000d 0)" 35000 >rows

@@ -612,6 +612,7 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
 		[FRAME_PIECE] = primary_take_piece,
 		[FRAME_PIECE_ACK] = primary_take_piece_ack,
 		[FRAME_PROTOCOL] = primary_take_protocol,
+		[FRAME_CRAMPED] = primary_serve_repair,
 		[FRAME_SURVIVOR] = primary_take_survivor,
 	};
 	struct primary *p = (struct primary *)r;

@@ -524,8 +524,7 @@ static bool wants_repair(const struct primary *p)
 	if (p->state.loss == PRIMARY_LOST)
 		return primary_is_empty(p) &&
 		       p->now >= p->started_ms + EMPTY_WAIT_MS;
-	return p->state.loss == PRIMARY_DAMAGED || primary_is_crippled(p) ||
-	       primary_blocks_snapshot(p);
+	return p->state.loss == PRIMARY_DAMAGED || primary_is_crippled(p);
 }
 
 void primary_give_up(struct primary *p)
@@ -593,6 +592,20 @@ static bool can_go_on_without(const struct primary *p, uint64_t id)
 	return active > voters / 2;
 }
 
+/* A node whose store is sound is erased only if that lets it catch up. */
+static bool gains_by_erasure(const struct primary *p, const struct frame *f)
+{
+	struct raft_status status;
+
+	raft_status(p->core.raft, &status);
+	for (unsigned i = 0; i < status.npeers; i++)
+		if (status.peers[i].id == f->repair.node)
+			return status.peers[i].needs_snapshot &&
+			       store_snapshot_bytes(p->store) <=
+				       f->repair.capacity;
+	return false;
+}
+
 void primary_serve_repair(struct primary *p, const struct frame *f)
 {
 	const struct member *m;
@@ -607,6 +620,8 @@ void primary_serve_repair(struct primary *p, const struct frame *f)
 		p->heal.repair = *f;
 		return;
 	}
+	if (f->kind == FRAME_CRAMPED && !gains_by_erasure(p, f))
+		return;
 	m = members_find(primary_members(p), f->repair.node);
 	if (m == NULL || m->id == p->state.id || !can_go_on_without(p, m->id))
 		return;
@@ -618,9 +633,12 @@ void primary_serve_repair(struct primary *p, const struct frame *f)
 	hurt = *m;
 	/* If not now, it asks again. */
 	if (primary_replace(p, &hurt, lost || !m->voter ? dir_id : 0) == 0)
-		primary_say(p, "'%s' %s: resynchronising it from a snapshot",
-			    hurt.name,
-			    lost ? "has lost its data"
-				 : "cannot keep its store");
+		primary_say(
+			p, "'%s' %s: resynchronising it from a snapshot",
+			hurt.name,
+			f->kind == FRAME_CRAMPED
+				? "has no room for a snapshot beside its store"
+			: lost ? "has lost its data"
+			       : "has corrupt data on its disk");
 	primary_pump(p);
 }

@@ -124,8 +124,9 @@ void primary_share_room(struct primary *p)
 {
 	if (!primary_takes_part(p) || p->store_failed)
 		return;
-	raft_set_full(p->core.raft,
-		      store_is_short(p->store) || p->fetch.misfits != 0);
+	raft_set_full(p->core.raft, store_is_short(p->store) ||
+					    (p->fetch.misfits != 0 &&
+					     store_appended(p->store) == 0));
 	if (p->core.leads)
 		refuse_if_short(p);
 	else

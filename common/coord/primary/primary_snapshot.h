@@ -42,8 +42,6 @@ void snapshot_in_link_lost(struct snapshot_in *s, uint64_t source);
 /* Part of a frame has come from that node: it may be the piece. */
 void primary_fetch_hear(struct primary *p, uint64_t id);
 void primary_fetch_retry(struct primary *p);
-/* Whether the node's store takes the room that a snapshot needs. */
-bool primary_blocks_snapshot(const struct primary *p);
 void snapshot_in_end(struct snapshot_in *s);
 /* Puts a complete snapshot, or an empty store, in the place of the store. */
 void primary_swap(struct primary *p);

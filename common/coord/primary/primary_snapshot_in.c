@@ -7,9 +7,9 @@
  * take its place, and open that. An empty store takes the place in the same way
  * when the node starts again under a new id.
  *
- * If the snapshot does not fit beside the old store, the node asks the leader
- * to replace it. That erases the store only after the others have committed the
- * change, and so hold all of its committed entries.
+ * If the snapshot does not fit beside the old store, but would in its place,
+ * the leader replaces the node. That erases the store only after the others
+ * have committed the change, and so hold all of its committed entries.
  */
 #include "coord/primary/primary_impl.h"
 
@@ -101,20 +101,32 @@ void primary_fetch_begin(struct primary *p, uint64_t source)
 	(void)ask(p);
 }
 
+/* A masterless node would lose its keys too, and they are not in this store. */
+static void ask_for_erasure(struct primary *p, uint64_t source)
+{
+	const struct handshake *met = primary_handshake_of(p, source);
+	struct frame frame = {.kind = FRAME_CRAMPED,
+			      .repair = {p->state.id, p->state.dir_id}};
+
+	if (p->options.masterless || p->store == NULL ||
+	    store_appended(p->store) == 0 || met == NULL ||
+	    met->protocol < PROTOCOL_CRAMPED)
+		return;
+	frame.repair.capacity = store_import_capacity(p->store);
+	(void)primary_send(p, source, &frame);
+}
+
 /* Each try writes a part of it. */
 static void give_up(struct primary *p, int code)
 {
-	primary_say(p, "cannot receive a snapshot, will retry: %s", err_text());
-	snapshot_in_end(&p->fetch);
-	p->fetch.pause_ms = p->now + PAUSE_MS;
-	p->fetch.misfits = code == KV_EFULL ? p->fetch.misfits + 1 : 0;
-}
+	struct snapshot_in *f = &p->fetch;
 
-/* A masterless node would lose its keys too, and they are not in this store. */
-bool primary_blocks_snapshot(const struct primary *p)
-{
-	return p->fetch.misfits >= MISFITS_MAX && !p->options.masterless &&
-	       p->store != NULL && store_appended(p->store) != 0;
+	primary_say(p, "cannot receive a snapshot, will retry: %s", err_text());
+	f->misfits = code == KV_EFULL ? f->misfits + 1 : 0;
+	if (f->misfits >= MISFITS_MAX)
+		ask_for_erasure(p, f->source);
+	snapshot_in_end(f);
+	f->pause_ms = p->now + PAUSE_MS;
 }
 
 static void run_job(void *arg)
@@ -240,9 +252,6 @@ void primary_fetch_retry(struct primary *p)
 	struct snapshot_in *f = &p->fetch;
 
 	store_piece(p);
-	/* It has caught up by the log. */
-	if (f->phase == FETCH_NONE && p->now > f->pause_ms + (3 * PAUSE_MS))
-		f->misfits = 0;
 	if (f->phase != FETCH_ASKS || f->job != NULL ||
 	    p->now < f->asked_ms + ((uint64_t)AGAIN_MS << f->repeats) ||
 	    link_in_transit(primary_meter(p, f->source), p->now, f->asked_ms))

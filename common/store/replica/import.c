@@ -20,6 +20,8 @@
 #define SEGMENT_BYTES_MIN ((uint64_t)1 << 20)
 #define SEGMENT_BYTES_MAX ((uint64_t)64 << 20)
 #define SEGMENT_ROOM_PART 32
+/* For such a segment, and the rest of the reserve (space.c). */
+#define RESERVE_FACTOR 1.125
 /* The directory, a segment, its index, kv.format and the marker. */
 #define IMPORT_INODES 5u
 
@@ -102,6 +104,24 @@ void store_import_free(struct store_import *im)
 void store_import_discard(const char *dir, struct fs *fs)
 {
 	(void)!import_clear(fs, dir);
+}
+
+uint64_t store_snapshot_bytes(const struct store *s)
+{
+	double bytes = 0;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->state != SEGMENT_FORMING)
+			bytes += (double)seg->live *
+				 (1 + ((double)space_index_bytes(seg) /
+				       (double)seg->tail));
+	return (uint64_t)(bytes * RESERVE_FACTOR);
+}
+
+uint64_t store_import_capacity(struct store *s)
+{
+	space_look(s);
+	return s->space.sum.available + segments_used_bytes(&s->segs);
 }
 
 void store_import_claim(struct store *s, uint64_t bytes)

@@ -349,6 +349,28 @@ static void an_offer_of_what_it_has_is_declined(void)
 	net_free(net);
 }
 
+static void a_full_node_gives_up_only_entries_that_are_not_on_disk(void)
+{
+	struct net *net = hand_new(3, 1, 0, 0, "111");
+	struct raft *raft = net->nodes[1].raft;
+
+	hand_give(net, (struct raft_message){.kind = RAFT_APPEND,
+					     .from = 2,
+					     .term = 1,
+					     .index = 3,
+					     .index_term = 1,
+					     .count = 2,
+					     .nspans = 1,
+					     .spans = {{4, 1}}});
+	CHECK(!raft_wants(raft, 4, 1));
+	raft_set_full(raft, true);
+	CHECK(raft_wants(raft, 4, 1));
+	/* The third may have been acknowledged. */
+	CHECK(!raft_wants(raft, 2, 1));
+	CHECK(!raft_wants(raft, 3, 1));
+	net_free(net);
+}
+
 static void a_retired_node_listens_and_keeps_silent(void)
 {
 	struct net *net = hand_new(3, 1, 0, 0, "11");
@@ -437,4 +459,5 @@ TEST_MAIN(T(nothing_is_taken_from_a_leader_without_what_is_committed),
 	  T(truncation_rolls_back_exactly),
 	  T(a_second_leader_of_one_term_is_not_heeded),
 	  T(an_offer_of_what_it_has_is_declined),
+	  T(a_full_node_gives_up_only_entries_that_are_not_on_disk),
 	  T(a_retired_node_listens_and_keeps_silent))
