@@ -161,6 +161,14 @@ static const char *variable(const char *name)
 	return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
+/* Local nodes listen on 127.0.0.1. */
+static bool is_local_node(const char *named, const char *address)
+{
+	return strcmp(named, address) == 0 ||
+	       (slice_has_prefix(slice_str(named), slice_str("localhost:")) &&
+		strcmp(strchr(named, ':'), strrchr(address, ':')) == 0);
+}
+
 static bool names_node_of(const char *addresses, const char *dir)
 {
 	struct address_list named;
@@ -172,8 +180,8 @@ static bool names_node_of(const char *addresses, const char *dir)
 		return false;
 	for (size_t i = 0; i < named.count; i++)
 		for (unsigned k = 0; k < local.nodes.n; k++)
-			found |= strcmp(named.items[i].text,
-					local.nodes.list[k].address) == 0;
+			found |= is_local_node(named.items[i].text,
+					       local.nodes.list[k].address);
 	address_list_release(&named);
 	return found;
 }

@@ -380,6 +380,8 @@ static void json_node(const struct cluster_status *status,
 	buf_printf(out, ",\"up\":%s", up || node->reported ? "true" : "false");
 	json_text(out, "role", state_name(node));
 	json_text(out, "state", up || node->reported ? node->condition : NULL);
+	json_text(out, "state_code",
+		  up || node->reported ? health_name(node->health) : NULL);
 	json_text(out, "release", up ? node->release : NULL);
 	json_number(out, "pid", up, node->pid);
 	if (is_raft(status))

@@ -178,6 +178,7 @@ struct store {
 	/* Of a snapshot: when it was taken, which stays its clock's reading;
 	 * and the search files that are older, as struct search_file. */
 	uint64_t snapshot_ms;
+	_Atomic uint64_t clock_doubt_ms; /* see store_log_doubt_clock() */
 	struct buf search_files;
 
 	struct store_log *log; /* NULL: not replicated */

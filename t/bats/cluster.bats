@@ -192,7 +192,7 @@ status_has() {
 	assert_output --partial "'0000000000000001.log' is damaged"
 	assert_output --partial "the store was moved to 'cluster_data/$hurt/damaged-1'"
 	run kv-cluster status
-	assert_line "$hurt: has damaged data: to be filled anew"
+	assert_line "$hurt: has damaged data: to be resynchronised"
 	# It would say that there is nothing.
 	run -69 kv-get -a "$address" --timeout 3 --stale-ok key1000
 	assert_output --partial "'$hurt' has damaged data"

@@ -57,7 +57,16 @@ survive() {
 	up n1
 	eventually kv-set -a "127.0.0.1:${ports[n1]}" first 1
 	for node in n2 n3; do
-		kv-cluster add -a "127.0.0.1:${ports[n1]}" "$node=127.0.0.1:${ports[$node]}"
+		add=(kv-cluster add -a "127.0.0.1:${ports[n1]}" "$node=127.0.0.1:${ports[$node]}")
+		# Versions cannot show that the survivor has missed no older write.
+		if [ "$mode" = masterless ]; then
+			run ! "${add[@]}"
+			assert_output --partial 'was not erased'
+			kill_node $node
+			mv $node $node.kept
+			up $node
+		fi
+		eventually "${add[@]}"
 	done
 	check_first
 }

@@ -69,6 +69,15 @@ start_gated() {
 	run -1 kv-lock --list --json
 }
 
+@test "only a take with a limit of tries asks for a renewal" {
+	start_server
+	kv-set job:1 x
+	kv-set job:2 x
+	take='"op":"take","prefix":"job:","value":"me","ttl":600'
+	talk "{$take,\"tries\":1,\"dead\":\"dead:\"}" | jq -en 'input | .renew'
+	talk "{$take}" | jq -en 'input | .key and .renew == null'
+}
+
 @test "the last failure moves a job, and overwrites no earlier one" {
 	start_server
 	kv-set job:1 first

@@ -204,6 +204,9 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 			[ $SECONDS -lt $end ] || fail "$(kv-cluster status)"
 		done
 	done
+	kv-cluster stop
+	run -1 kv-serve --survivor -d "cluster_data/$a"
+	assert_output --partial 'was rolled back'
 }
 
 # Nobody remembers, but one node has more than the others.

@@ -416,11 +416,12 @@ static void step_join(struct primary *p, struct admin_command *c)
 			    "'%s' has lost its data again: repeat the repair",
 			    m->name);
 	else if (primary_member_health(p, m) == HEALTH_NEWER)
-		r = err_set(KV_ETIMEOUT,
-			    "'%s' has writes that the survivor lacks, and was "
-			    "not erased: restart it with an empty directory, "
-			    "or remove it",
-			    m->name);
+		r = err_set(
+			KV_ETIMEOUT,
+			"'%s' may have writes that the survivor lacks, and was "
+			"not erased: restart it with an empty directory, "
+			"or remove it",
+			m->name);
 	else if (snapshots_out_lack(&p->snapshots, m->id) &&
 		 primary_lacks_values(p) && primary_heals_in_vain(p))
 		r = err_set(KV_EDAMAGED,

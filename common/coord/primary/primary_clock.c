@@ -83,13 +83,15 @@ static int64_t break_tie(struct primary *p, const int64_t *origins, unsigned n,
 		       : origins[majority - 1];
 }
 
-/* 0 if the node has no peers, or knows too few clocks. */
-static int64_t majority_origin(struct primary *p)
+/* 0 if the node has no peers, or knows too few clocks. The unknown clocks could
+ * make it later by *doubt_ms. */
+static int64_t majority_origin(struct primary *p, uint64_t *doubt_ms)
 {
 	const struct members *list = primary_members(p);
 	unsigned voters = 0, n = 0, majority;
-	int64_t origins[MEMBERS_MAX];
+	int64_t origins[MEMBERS_MAX], origin, latest;
 
+	*doubt_ms = 0;
 	for (const struct member *m = list->list; m < list->list + list->n;
 	     m++) {
 		const struct peer_clock *c = find(p, m->name);
@@ -107,17 +109,26 @@ static int64_t majority_origin(struct primary *p)
 	if (p->store == NULL ||
 	    origins[0] - origins[majority - 1] <= CLOCK_TOLERANCE_MS)
 		return origins[majority - 1];
-	return break_tie(p, origins, n, majority);
+	origin = break_tie(p, origins, n, majority);
+	latest = origins[majority - 1 - MIN(voters - n, majority - 1)];
+	if (latest - origin > CLOCK_TOLERANCE_MS)
+		*doubt_ms = (uint64_t)(latest - origin);
+	return origin;
 }
 
 static void follow_majority(struct primary *p)
 {
-	int64_t origin = majority_origin(p);
+	uint64_t doubt_ms;
+	int64_t earliest = majority_origin(p, &doubt_ms);
+	int64_t origin = earliest + (int64_t)doubt_ms;
 	int64_t ahead = origin != 0 ? p->clocks.own_origin_ms - origin : 0;
-	bool is_wrong = llabs(ahead) > CLOCK_TOLERANCE_MS;
+	bool is_wrong = doubt_ms == 0 && llabs(ahead) > CLOCK_TOLERANCE_MS;
 
-	if (p->events.follow_clock != NULL)
+	if (p->events.follow_clock != NULL) {
 		p->events.follow_clock(origin);
+		if (p->store != NULL)
+			store_log_doubt_clock(p->store, doubt_ms);
+	}
 	if (is_wrong && !p->clocks.is_wrong)
 		primary_say(p,
 			    "this node's clock is %.1f s %s the time of the "

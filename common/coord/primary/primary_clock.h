@@ -6,6 +6,9 @@
  * origin: what that clock showed when the asker's monotonic clock was 0. An
  * origin stays valid while its member is down, and when the asker's own wall
  * clock steps. The cluster's time is the latest that a majority has reached.
+ *
+ * While that depends on a clock that is not known yet, TTLs start at the latest
+ * possible time, and keys expire by the earliest.
  */
 #ifndef REPLICA_PRIMARY_CLOCK_H
 #define REPLICA_PRIMARY_CLOCK_H

@@ -95,11 +95,15 @@ bool primary_may_be_erased(struct primary *p, const struct raft_message *m)
 	if (own->survivor_ms == 0 ||
 	    p->now > own->survivor_ms + HEALTH_VALID_MS)
 		return false;
+	/* A masterless survivor may lack older writes than its last one. */
 	own->has_newer_writes = last_write_is_lost(
-		primary_last_write(p), primary_survivor(p), own->survivor);
+		primary_has_keys(p) ? (struct last_write){0, UINT64_MAX}
+				    : primary_last_write(p),
+		primary_survivor(p), own->survivor);
 	if (own->has_newer_writes && !had_newer_writes)
-		primary_say(p, "this node has writes that the survivor lacks, "
-			       "so it is not erased: to add it, restart it "
-			       "with an empty directory");
+		primary_say(
+			p, "this node may have writes that the survivor lacks, "
+			   "so it is not erased: to add it, restart it "
+			   "with an empty directory");
 	return !own->has_newer_writes;
 }

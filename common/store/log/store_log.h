@@ -210,6 +210,10 @@ void store_log_reveal(struct store *s);
  */
 int store_log_propose(struct store *s, const struct change *changes, size_t n);
 
+/* The wall clock may be ahead by so much. Expiry and commit times lag it by
+ * that, but new TTLs start from it. */
+void store_log_doubt_clock(struct store *s, uint64_t ms);
+
 /* While it is held, a leader logs neither expiry nor garbage collection. */
 void store_log_hold(struct store *s, bool held);
 
@@ -253,6 +257,10 @@ int store_import_add(struct store_import *im, struct slice items);
 /* All is on disk; the log of the new store goes on behind index. */
 int store_import_finish(struct store_import *im, uint64_t index, uint64_t term);
 void store_import_free(struct store_import *im);
+/* About the disk space that a node needs for a snapshot of this store. */
+uint64_t store_snapshot_bytes(const struct store *s);
+/* The disk space that there would be without this store. */
+uint64_t store_import_capacity(struct store *s);
 /* Deletes the files of an import that has failed. */
 void store_import_discard(const char *dir, struct fs *fs);
 /* Frees what the disk lacks for so many bytes of an import, from the store's

@@ -5,6 +5,7 @@
 #include "primary_cluster.h"
 
 #include "check/sim/sim_impl.h"
+#include "coord/primary/primary_impl.h"
 
 #define HOUR_MS INT64_C(3600000)
 #define TTL_MS 40000u
@@ -97,7 +98,36 @@ static void the_log_decides_between_two_clocks(void)
 		make_leader(1 + (i / 2));
 		set_expiring(leader(), "after");
 		CHECK_INT(sim_start(net, 3), 0);
-		check_lifetimes(began_us);
+		if (i & 1) { /* the other clock might have stood still */
+			sim_run_ms(net, TTL_MS / 2);
+			CHECK(has(leader(), "before", "1"));
+			sim_run_ms(net, TTL_MS);
+			CHECK(has(leader(), "before", NULL));
+			CHECK(has(leader(), "after", "1"));
+		} else {
+			check_lifetimes(began_us);
+		}
+		finish();
+	}
+}
+
+static void a_clock_that_stood_still_shortens_no_ttl(void)
+{
+	for (unsigned first = 1; first <= 2; first++) {
+		begin(3);
+		for (unsigned node = 1; node <= 3; node++)
+			sim_crash(net, node, SIM_KILL);
+		sim_skew(net, 1, HOUR_MS);
+		sim_skew(net, 3, HOUR_MS);
+		CHECK_INT(sim_start(net, 1), 0);
+		CHECK_INT(sim_start(net, 2), 0);
+		make_leader(first);
+		set_expiring(leader(), "after");
+		CHECK_INT(sim_start(net, 3), 0);
+		sim_run_ms(net, TTL_MS - 5000);
+		CHECK(has(leader(), "after", "1"));
+		sim_run_ms(net, 10000);
+		CHECK(has(leader(), "after", NULL));
 		finish();
 	}
 }
@@ -119,6 +149,29 @@ static void clocks_that_all_disagree_keep_one_time(void)
 	finish();
 }
 
+static void a_vote_counts_only_if_the_voters_clock_is_known(void)
+{
+	struct raft_message vote = {.kind = RAFT_VOTE_REPLY};
+	struct primary *p;
+	unsigned node;
+
+	begin(3);
+	sim_run_ms(net, 3000);
+	node = follower();
+	p = sim_primary(net, node);
+	vote.from = sim_member(net, node, leader())->id;
+	sim_enter(&net->nodes[node]);
+	CHECK(!primary_awaits_clock(p, &vote));
+	for (unsigned i = 0; i < MEMBERS_MAX; i++)
+		p->clocks.peers[i].is_known = false;
+	CHECK(primary_awaits_clock(p, &vote));
+	vote.refused = true;
+	CHECK(!primary_awaits_clock(p, &vote));
+	finish();
+}
+
 TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
 	  T(the_log_decides_between_two_clocks),
+	  T(a_clock_that_stood_still_shortens_no_ttl),
+	  T(a_vote_counts_only_if_the_voters_clock_is_known),
 	  T(clocks_that_all_disagree_keep_one_time))

@@ -827,7 +827,8 @@ static void a_node_that_lacks_a_file_is_filled_anew(void)
 	CHECK(there_is(node, "/d/damaged-1/kv.search"));
 	CHECK_INT(sim_start(net, node), 0);
 	CHECK(there_is(node, "/d/notes"));
-	CHECK_STR(info(node, "state"), "has damaged data: to be filled anew");
+	CHECK_STR(info(node, "state"),
+		  "has damaged data: to be resynchronised");
 	await_whole(3);
 	CHECK(has_many(node, "key", 1200));
 	finish();
@@ -848,7 +849,8 @@ static void a_node_with_damaged_members_is_filled_anew(void)
 	sim_crash(net, node, SIM_KILL);
 	damage(node, "127.0.0.1:10002");
 	CHECK_INT(sim_start(net, node), 0);
-	CHECK_STR(info(node, "state"), "has damaged data: to be filled anew");
+	CHECK_STR(info(node, "state"),
+		  "has damaged data: to be resynchronised");
 	await_whole(3);
 	finish();
 }

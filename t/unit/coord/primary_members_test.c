@@ -475,11 +475,13 @@ static void a_damaged_store_is_put_aside_and_refilled(void)
 		  0);
 	CHECK_STR(path, "/d/damaged-1");
 	CHECK_INT(sim_start(net, node), 0);
-	CHECK_STR(info(node, "state"), "has damaged data: to be filled anew");
+	CHECK_STR(info(node, "state"),
+		  "has damaged data: to be resynchronised");
 	/* After it was started again, too. */
 	sim_crash(net, node, SIM_KILL);
 	CHECK_INT(sim_start(net, node), 0);
-	CHECK_STR(info(node, "state"), "has damaged data: to be filled anew");
+	CHECK_STR(info(node, "state"),
+		  "has damaged data: to be resynchronised");
 	CHECK(sim_run_until(net, is_ok, &node, 10000));
 	check_same(3);
 	finish();

@@ -209,15 +209,14 @@ static void write_mark(struct buf *out, uint64_t mark)
 	resp_bulk_str(out, digits);
 }
 
-static size_t count_queued(const struct resp_conn *conn, const struct queued *q)
+static size_t count_queued(const struct queued *q)
 {
 	return count_words(q->db, q->argc) + (q->text_owner != 0 ? 2 : 0);
 }
 
-static void write_queued(struct buf *out, const struct resp_conn *conn,
-			 const struct queued *q)
+static void write_queued(struct buf *out, const struct queued *q)
 {
-	write_number(out, count_queued(conn, q));
+	write_number(out, count_queued(q));
 	if (q->text_owner != 0) {
 		resp_bulk_str(out, SCRIPT_WORD);
 		write_number(out, q->text_owner);
@@ -254,7 +253,7 @@ static void encode(const struct txn_call *base, struct buf *out)
 		return;
 	}
 	for (size_t i = 0; i < conn->nqueued; i++)
-		words += 1 + count_queued(conn, conn->queue[i]);
+		words += 1 + count_queued(conn->queue[i]);
 	begin_words(out, conn, words);
 	resp_bulk_str(out, EXEC_WORD);
 	write_number(out, conn->nwatched);
@@ -263,7 +262,7 @@ static void encode(const struct txn_call *base, struct buf *out)
 		write_mark(out, conn->watched[i].mark);
 	}
 	for (size_t i = 0; i < conn->nqueued; i++)
-		write_queued(out, conn, conn->queue[i]);
+		write_queued(out, conn->queue[i]);
 }
 
 /* ---- clones ---- */
