@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The descendants of a command of kv-lock or kv-get --exec end before the next
+# The descendants of a command of kv-lock or kv-watch --exec end before the next
 # holder starts. Each holds a shared lock on the file "work" while it lives.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
 
@@ -57,6 +57,11 @@ next_holder() {
 	assert_output ''
 }
 
+next_worker() {
+	run -0 timeout 60 kv-queue work job: flock -n work true
+	assert_output ''
+}
+
 daemons_live() {
 	run -1 flock -n near true
 	run -1 flock -n far true
@@ -78,7 +83,7 @@ daemons_live() {
 		kv-set job:1 x
 		launch kv-queue work --lease 100 job: sh tree
 		kill -"$signal" -- "-$holder"
-		next_holder --each job:
+		next_worker
 	done
 }
 
@@ -176,13 +181,13 @@ daemons_live() {
 		launch kv-queue work job: sh -c '. "./$(cat)"'
 		echo "$holder" >holder
 		kill -"${how% *}" "$(cat "${how#* }")"
-		next_holder --each job:
+		next_worker
 		daemons_live
 	done
 }
 
 # bats test_tags=full
-@test "descendants of kv-get --exec end before the state file is used again" {
+@test "descendants of kv-watch --exec end before the state file is used again" {
 	for how in 'TERM ' 'HUP ' 'KILL ' 'KILL -'; do
 		rm -f pos
 		launch kv-watch --state pos --exec sh tree
@@ -193,7 +198,7 @@ daemons_live() {
 	done
 }
 
-@test "the daemons of an earlier run of kv-get --exec survive" {
+@test "the daemons of an earlier run of kv-watch --exec survive" {
 	launch kv-watch --exec sh -c '[ ! -e pids ] || exec sh tree
 		. ./daemons; kv-set job:2 x'
 	kill "$holder"

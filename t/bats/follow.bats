@@ -154,13 +154,6 @@ clean_up() {
 	assert_output $'2\tset\ta\t3'
 }
 
-@test "options that do not fit --follow are refused" {
-	run -2 timeout 60 kv-watch key
-	run -2 kv-get --after 3 key
-	run -2 kv-get --exec cat
-	assert_output --partial 'require --follow'
-}
-
 @test "a follower waits for the server" {
 	kv-watch -d s --timeout 60 -n 1 >changes &
 	follower=$!

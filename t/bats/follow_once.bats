@@ -121,8 +121,7 @@ catches_up() {
 	[[ $status == 69 || $status == 75 ]]
 }
 
-@test "--once requires --follow, and an existing store" {
-	run -2 kv-get --once -p a
+@test "--once requires an existing store" {
 	run ! once -d missing
 	[ ! -e missing ]
 }
