@@ -45,7 +45,7 @@
 #	make clean
 #
 # Everything built lies below build/, so that the flavours (plain, sanitized,
-# covered) live side by side. "make check TESTS=t/bats/bulk.bats" runs one
+# covered) live side by side. "make check TESTS=t/bats/import/bulk.bats" runs one
 # suite; DEPS=no never calls apt. Ceph support is built if the headers of
 # librados are installed; CEPH=yes or CEPH=no overrides that. Likewise scripts
 # need Lua 5.1, and LUA=yes or LUA=no. Libraries are found through pkg-config
@@ -149,7 +149,9 @@ FUZZ_SRC := $(wildcard t/fuzz/*_fuzz.c)
 SRC := $(COMMON_SRC) $(CMD_SRC) $(UNIT_SRC) $(BENCH_SRC) $(ETCD_LOAD) $(SEARCH_BENCH) $(REDIS_SRC) \
 	$(RADOS_SRC) $(FUZZ_SRC) $(LOOPS_BENCH) t/network/wire.c cmd/install/dist_iconv.c
 PAGES := $(wildcard man/*.[1-8])
-SUITES := $(wildcard t/bats/*.bats)
+SUITES := $(wildcard t/bats/*/*.bats)
+# $(call bats,NAME...) - the files of these suites.
+bats = $(foreach s,$(1),$(or $(wildcard t/bats/*/$(s).bats),$(s).bats))
 
 ifndef CEPH
 CEPH := $(shell $(CC) $(CPPFLAGS) $(filter -isystem%,$(FOUND)) -E -include rados/librados.h \
@@ -167,7 +169,10 @@ endif
 LIB_SRC := $(filter-out $(LUA_UNUSED),$(LIB_SRC))
 
 LIB := $(BUILD)/libkv.a
-LIB_OBJ := $(LIB_SRC:%.c=$(BUILD)/%.o)
+LIB_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(filter-out common/check/%,$(LIB_SRC)))
+# Fault injection and simulation: only kv-crashtest and the tests link it.
+CHECK_LIB := $(BUILD)/libkvcheck.a
+CHECK_OBJ := $(patsubst %.c,$(BUILD)/%.o,$(filter common/check/%,$(LIB_SRC)))
 OBJ := $(SRC:%.c=$(BUILD)/%.o)
 UNIT := $(patsubst %.c,$(BUILD)/t/%,$(notdir $(UNIT_SRC)))
 # Redis's clients, and Redis itself, against ours.
@@ -180,11 +185,11 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 	t/redis/strings t/redis/compression t/redis/proxy t/redis/cluster_mode \
 	t/redis/sidecar t/redis/tracking t/redis/failover_options
 # Suites whose servers are to have two event loops as well.
-THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
-	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
-	search_server.bats search_where.bats))
+THREADED := $(addsuffix @--threads=2,$(call bats,serve concurrent \
+	resp budget lock each follow search users \
+	search_server search_where))
 # Files that the quick tier leaves out; t/run says how single tests are.
-FULL_ONLY := $(filter-out t/bats/serve.bats@%,$(THREADED)) \
+FULL_ONLY := $(filter-out t/bats/server/serve.bats@%,$(THREADED)) \
 	t/redis/long_commands t/redis/compression t/redis/notifications \
 	$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test $(filter %_memory_test,$(UNIT))
 # What each tier leaves out. The quick tier runs the whole of a Redis test that
@@ -193,8 +198,8 @@ NOT_IN_quick = $(FULL_ONLY)
 NOT_IN_rest = $(shell grep -L peers.QUICK $(filter-out $(FULL_ONLY) $(REDIS),$(REDIS_TESTS)))
 # A first run starts these first; later ones know the times.
 LONGEST := $(addprefix $(BUILD)/t/,sim_test sim_masterless_test sim_solo_test power_log_test) \
-	$(addprefix t/bats/,crashtest.bats examples_admin.bats bench.bats cluster.bats \
-	masterless.bats split_brain.bats replace.bats steer.bats node.bats)
+	$(call bats,crashtest examples_admin bench cluster \
+	masterless split_brain replace steer node)
 ifdef TESTS
 TIER ?= full
 endif
@@ -226,9 +231,11 @@ LINK = $(call brief,LD,$@)$(CC) $(LDFLAGS_ALL)
 
 all: $(LIB) $(PROGRAMS:%=$(BUILD)/%)
 
-$(LIB): $(LIB_OBJ) $(BUILD)/members
+$(LIB): $(LIB_OBJ)
+$(CHECK_LIB): $(CHECK_OBJ)
+$(LIB) $(CHECK_LIB): $(BUILD)/members
 	@rm -f $@
-	$(call brief,AR,$@)$(AR) rcs $@ $(LIB_OBJ)
+	$(call brief,AR,$@)$(AR) rcs $@ $(filter %.o,$^)
 
 $(BUILD)/%.o: %.c $(BUILD)/flags
 	@mkdir -p $(@D)
@@ -244,7 +251,8 @@ $(patsubst %.c,$(BUILD)/%.o,$(REDIS_SRC) $(ETCD_LOAD) $(SEARCH_BENCH) \
 	$(filter %/search_fts_test.c %/where_sqlite_test.c,$(UNIT_SRC))): \
 	private INCLUDES = $(filter -isystem%,$(HIREDIS) $(SQLITE) $(NGHTTP2))
 
-parts = $(patsubst %.c,$(BUILD)/%.o,$(filter cmd/$(1)/%,$(CMD_SRC)))
+parts = $(patsubst %.c,$(BUILD)/%.o,$(filter cmd/$(1)/%,$(CMD_SRC))) \
+	$(if $(filter kv-crashtest,$(1)),$(CHECK_LIB))
 unit_object = $(patsubst %.c,$(BUILD)/%.o,$(filter %/$(1).c,$(UNIT_SRC)))
 
 .SECONDEXPANSION:
@@ -272,8 +280,8 @@ $(BUILD)/t/job_cost_test: private LDFLAGS_WRAP = -Wl,--wrap=index_entry_take,--w
 # These compare with SQLite.
 $(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test: private LDLIBS = $(SQLITE)
 
-$(UNIT): $(BUILD)/t/%: $$(call unit_object,$$*) $(LIB)
-	$(LINK) $(LDFLAGS_WRAP) $< $(LIB) $(LDLIBS_ALL) -o $@
+$(UNIT): $(BUILD)/t/%: $$(call unit_object,$$*) $(CHECK_LIB) $(LIB)
+	$(LINK) $(LDFLAGS_WRAP) $< $(CHECK_LIB) $(LIB) $(LDLIBS_ALL) -o $@
 
 $(REDIS): $(BUILD)/t/%: $(BUILD)/t/redis/%.o $(LIB)
 	$(LINK) $< $(LIB) $(LDLIBS_ALL) $(HIREDIS) -o $@
@@ -388,7 +396,7 @@ sanitize sanitize-build:
 	$(SUB) $(@:sanitize%=check%) $(call asan,build/sanitize)
 
 # concurrent.bats is about many processes, which the sanitizer slows down most.
-TSAN_TESTS ?= t/bats/threads.bats $(filter-out %/concurrent.bats@--threads=2,$(THREADED))
+TSAN_TESTS ?= t/bats/server/threads.bats $(filter-out %/concurrent.bats@--threads=2,$(THREADED))
 
 tsan tsan-build:
 	$(SUB) $(@:tsan%=check%) BUILD=build/tsan CFLAGS='-Og -g1' \
@@ -513,9 +521,9 @@ check-long:
 	@KV_DAMAGE_STRIDE=1 TEST_TIMEOUT=7200 BUILD=$(BUILD) \
 		t/run $(BUILD)/t/store_damage_test $(BUILD)/t/primary_heal_test
 	@KV_MODEL_SEEDS=20 KV_MODEL_WRITES=300 TEST_TIMEOUT=7200 BUILD=$(BUILD) \
-		t/run t/bats/directory_model.bats
+		t/run t/bats/directory/directory_model.bats
 	@KV_DISK_GRID=1 TEST_TIMEOUT=7200 BATS_TEST_TIMEOUT= BUILD=$(BUILD) \
-		t/run t/bats/full_grid.bats
+		t/run t/bats/disk/full_grid.bats
 	$(BUILD)/kv-crashtest kill --rounds 200
 	$(BUILD)/kv-crashtest sim --seed 1 --seeds 100000
 	$(BUILD)/kv-crashtest sim --mode masterless --seed 1 --seeds 100000
@@ -530,8 +538,8 @@ mutants:
 COVERED = store*_test index*_test key_map_test power*_test background_test dedup_test \
 	register_test room_test steps_test segment_index_test search_*test primary_*test
 STORE_TESTS = $(patsubst %.c,build/coverage/t/%,$(notdir $(wildcard \
-	$(COVERED:%=t/unit/*/%.c)))) $(addsuffix .bats,$(addprefix t/bats/,\
-	atomic bulk crud damage del full heal isolation persistence restored salvage))
+	$(COVERED:%=t/unit/*/%.c)))) $(call bats,\
+	atomic bulk crud damage del full heal isolation persistence restored salvage)
 
 # Each program maps its counters from a file (%c), so they survive SIGKILL. Clang
 # would ignore conditions such as TAILQ_EMPTY() if they came from system headers.
@@ -573,7 +581,7 @@ fuzz-build:
 fuzz: fuzz-build
 	@FUZZ_TIME=$(FUZZ_TIME) t/fuzz/run build/fuzz $(FUZZERS)
 
-$(BUILD)/%_fuzz: $(BUILD)/t/fuzz/%_fuzz.o $(LIB)
+$(BUILD)/%_fuzz: $(BUILD)/t/fuzz/%_fuzz.o $(CHECK_LIB) $(LIB)
 	$(LINK) -fsanitize=fuzzer $^ $(LDLIBS_ALL) -o $@
 
 # The installed libraries. There is no unversioned libkv.so: -lkv would prefer

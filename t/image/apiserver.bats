@@ -4,12 +4,12 @@
 # programs are in conda-forge's kubernetes-server, kubernetes-client and etcd.
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 	type etcd kubectl kube-apiserver kube-controller-manager ||
 		skip 'needs etcd, kubectl, kube-apiserver and kube-controller-manager'
 	export KUBECONFIG=$PWD/kubeconfig HOME=$PWD
-	ln -s "$tests/../../cmd" .
+	ln -s "$source_dir/cmd" .
 }
 
 daemon() {

@@ -14,7 +14,7 @@ setup_file() {
 }
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 	[ -e "$BATS_FILE_TMPDIR/kv.tar" ] || skip 'needs root and namespaces'
 	container=$(buildah from --quiet "docker-archive:$BATS_FILE_TMPDIR/kv.tar")
@@ -70,7 +70,7 @@ serve() {
 }
 
 @test "the libraries that are loaded on demand are there" {
-	grep -rhoE '"lib[a-z0-9]+\.so[.0-9]*"' "$tests/../../common" | tr -d '"' | grep -v rados >wanted
+	grep -rhoE '"lib[a-z0-9]+\.so[.0-9]*"' "$source_dir/common" | tr -d '"' | grep -v rados >wanted
 	while read -r library; do
 		find "$root" -name "$library*" | grep .
 	done <wanted

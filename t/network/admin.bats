@@ -3,7 +3,7 @@
 # shellcheck disable=SC2154 # network.bash sets variables
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load network
 	cd "$BATS_TEST_TMPDIR" || exit
 	start_network 4

@@ -2,7 +2,7 @@
 # Clusters on hosts 1 to 3, and their client on host 4.
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load network
 	cd "$BATS_TEST_TMPDIR" || exit
 	start_network 4

@@ -2,7 +2,7 @@
 # Slow is not dead: default options on thin links.
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load network
 	cd "$BATS_TEST_TMPDIR" || exit
 	start_network 4

@@ -10,7 +10,7 @@ setup_file() {
 }
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load ../releases/older
 	load network
 	cd "$BATS_TEST_TMPDIR" || exit

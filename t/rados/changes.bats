@@ -3,8 +3,8 @@
 # shellcheck disable=SC2016,SC2154 # other shells; the helper sets variables
 
 setup() {
-	load ../bats/helper
-	load ../bats/waits
+	load ../bats/support/helper
+	load ../bats/support/waits
 	load front_ends
 	cd "$BATS_TEST_TMPDIR" || exit
 }
@@ -178,7 +178,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	for i in $(seq 1200); do
 		echo "{\"op\":\"set\",\"key\":\"k\",\"value\":\"$i\"}"
 		echo '{"op":"ping","at":true}'
-	done | "$tests/../rados/lockstep" s/kv.sock
+	done | "$source_dir/t/rados/lockstep" s/kv.sock
 	eventually is_packed
 	await_sweeps
 	diff <(kv-watch -d t --once --after 0 | cut -f 4) <(seq 1200)

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2154,SC2030,SC2031 # the helper sets variables
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 	monitor=$(sed -n 's/^mon host = //p' "$CEPH_CONF")
 	no_auth='--auth_client_required none'
@@ -36,7 +36,7 @@ sys.stdout.buffer.write(s.makefile("rb").read()[4:])' "client.$1.asok" |
 # with_dns PORT|none|fail - starts a front end that has only DNS to go by.
 with_dns() {
 	echo 'nameserver 127.0.0.1' >resolv.conf
-	"$tests/../rados/srv_server" "$1" unshare -m sh -c \
+	"$source_dir/t/rados/srv_server" "$1" unshare -m sh -c \
 		'mount --bind resolv.conf /etc/resolv.conf && exec "$@"' sh \
 		kv-serve -b -d dns --port none --rados "$pool" 3>&-
 }

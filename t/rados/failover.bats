@@ -3,7 +3,7 @@
 
 # Clients use s first, then t. $server is s. The store has no change log.
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	unset -f kv-set kv-del
 	cd "$BATS_TEST_TMPDIR" || exit
 	KV_TEST_POOL='' store=t start_server --rados "$pool-s"

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2034,SC2154 # the helper sets and reads variables
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load front_ends
 	no_change_log=1 # these tests count the objects of large values
 	cd "$BATS_TEST_TMPDIR" || exit
@@ -12,7 +12,7 @@ large_values_are() { [ "$(objects ls | grep -c '^kv\.value\.')" -eq "$1" ]; }
 tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 
 @test "the examples of kv-ceph(7) run" {
-	sed -n '/^\.Sh EXAMPLES/,$p' "$tests/../../man/kv-ceph.7" |
+	sed -n '/^\.Sh EXAMPLES/,$p' "$source_dir/man/kv-ceph.7" |
 		sed -n '/^\.Bd/,/^\.Ed/{/^\./!p}' |
 		sed "s/\\\\e/\\\\/g; s|kv/demo|$pool|" >script
 	run -0 bash -euo pipefail script 3>&-
@@ -24,7 +24,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	start_server
 	kv-set colour blue
 	stop_server
-	sed -n "s/^\(rados -p kv .*\)/\1/p" "$tests/../../man/kv-ceph.7" |
+	sed -n "s/^\(rados -p kv .*\)/\1/p" "$source_dir/man/kv-ceph.7" |
 		sed "s/\\\\e/\\\\/g; s/demo/$namespace-s/g" >script
 	run -0 bash -euo pipefail script
 	assert_line "$pool-s"

@@ -1,5 +1,5 @@
 # front_ends.bash - for suites about several front ends of one store. Load it
-# after ../bats/helper.
+# after ../bats/support/helper.
 # shellcheck disable=SC2034,SC2154 # the helper sets and reads variables
 
 unset -f kv-set kv-del

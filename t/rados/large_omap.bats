@@ -3,7 +3,7 @@
 # shellcheck disable=SC2154 # the helper sets variables
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 	threshold=--osd_deep_scrub_large_omap_object
 	low="${threshold}_key_threshold 1000 ${threshold}_value_sum_threshold 4M"

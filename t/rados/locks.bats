@@ -3,8 +3,8 @@
 # shellcheck disable=SC2016,SC2154 # other shells; the helper sets variables
 
 setup() {
-	load ../bats/helper
-	load ../bats/waits
+	load ../bats/support/helper
+	load ../bats/support/waits
 	load front_ends
 	cd "$BATS_TEST_TMPDIR" || exit
 	mkfifo go held
@@ -155,7 +155,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 @test "a take passes many delayed jobs, and then finds one that is freed" {
 	start_two
 	seq 1500 | sed 's/.*/{"op":"push","prefix":"{q}:","value":"&","delay_ms":3600000}/' |
-		"$tests/../rados/lockstep" s/kv.sock
+		"$source_dir/t/rados/lockstep" s/kv.sock
 	kv-set --unique '{q}:' last
 	run -0 kv-queue work -t 60 -n '{q}:' cat
 	assert_output last
@@ -217,7 +217,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	for _ in $(seq 50); do
 		echo '{"op":"set","key":"{a}","value":""}'
 		echo '{"op":"lock","key":"{a}","value":"me","ttl":600,"wait_ms":100}'
-	done | "$tests/../rados/lockstep" s/kv.sock
+	done | "$source_dir/t/rados/lockstep" s/kv.sock
 	[ "$(lock '{a}' me 600)" = "$token" ]
 }
 

@@ -2,14 +2,14 @@
 # shellcheck disable=SC2154 # the helper sets variables
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 	CEPH_ARGS='--rados-osd-op-timeout 2' start_server
 	kv-set k v
 }
 
 clean_up() {
-	"$tests/../ceph" start 0 1 2
+	"$source_dir/t/ceph" start 0 1 2
 	full_at 0.95
 }
 
@@ -33,7 +33,7 @@ unready() { curl -s "127.0.0.1:$port/readyz" | grep -F "$1"; }
 	first=("$server" "$port" "$KV_ADDR")
 	store=default start_server
 	read -r server port KV_ADDR <<<"${first[*]}"
-	"$tests/../ceph" kill 1 2
+	"$source_dir/t/ceph" kill 1 2
 	eventually unready 'the pool does not accept writes'
 	run -0 talk '{"op":"get","key":"k"}' '{"op":"set","key":"a","value":""}'
 	assert_line --index 0 --regexp "UNAVAILABLE.*see 'ceph status'"
@@ -47,11 +47,11 @@ unready() { curl -s "127.0.0.1:$port/readyz" | grep -F "$1"; }
 	timeout 60 grep -qm 1 arrived <&"$subscriber"
 	exec {subscriber}>&-
 	# Then no OSD is left that could tell where the others are.
-	"$tests/../ceph" kill 0
+	"$source_dir/t/ceph" kill 0
 	talk '{"op":"count"}'
 	# Without kv's default timeout, librados would wait for ever.
 	eventually grep 'timed out' default.log
-	"$tests/../ceph" start 0 1 2
+	"$source_dir/t/ceph" start 0 1 2
 	eventually kv-get --count
 	assert_equal "$(dump)" $'k\tv'
 	stop_server

@@ -8,7 +8,7 @@ setup_file() {
 }
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load ../releases/older
 	load front_ends
 	cd "$BATS_TEST_TMPDIR" || exit

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2154 # the helper sets variables
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 

@@ -49,7 +49,7 @@ def info(connection, name):
 
 def free_ports(n):
     """Outside the range from which the kernel assigns ports to others."""
-    program = os.path.join(os.path.dirname(__file__), '../bats/socket')
+    program = os.path.join(os.path.dirname(__file__), '../bats/support/socket')
     return [int(port) for port in
             subprocess.check_output([program, 'free', str(n)]).split()]
 

@@ -19,7 +19,7 @@ HAPROXY = shutil.which('haproxy', path=os.environ['PATH'] + ':/usr/sbin')
 def server_options(directory):
     """Writes ca.pem, a certificate, and a users file that accepts TOKEN."""
     for arguments in ['ca'], ['server', 'ca', 'IP:127.0.0.1']:
-        subprocess.run([TESTS / 'bats/certificate', *arguments], cwd=directory,
+        subprocess.run([TESTS / 'bats/support/certificate', *arguments], cwd=directory,
                        check=True)
     hashed = subprocess.check_output(['kv-serve', '--hash-token'], text=True,
                                      input=TOKEN).strip()

@@ -12,9 +12,9 @@ setup_file() {
 }
 
 setup() {
-	load ../bats/helper
-	load ../bats/cluster
-	load ../bats/pause
+	load ../bats/support/helper
+	load ../bats/support/cluster
+	load ../bats/support/pause
 	load older
 	load rolling
 	cd "$BATS_TEST_TMPDIR" || exit

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2154 # machine.bash and bats set variables
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load machine
 	cd "$BATS_TEST_TMPDIR" || exit
 	mkdir bin

@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016 # for the shells in the machine
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load machine
 	cd "$BATS_TEST_TMPDIR" || exit
 	boot m1

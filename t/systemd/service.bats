@@ -2,7 +2,7 @@
 # The package and its units.
 
 setup() {
-	load ../bats/helper
+	load ../bats/support/helper
 	load machine
 	cd "$BATS_TEST_TMPDIR" || exit
 	boot m1

@@ -264,6 +264,9 @@ static void every_format_survives_every_way_of_saving(void)
 		struct buf clean = {0}, file = {0}, records = {0};
 		unsigned encoding = i / 8 % 5, round = i / 160;
 
+		/* Without a byte order mark, the user names it. */
+		if (encoding != 0 && round % 2 == 0)
+			options.encoding = encodings[encoding];
 		write_file(&clean, &records, options.format,
 			   round == 3 && encoding < 2 ? 5000 : 1 + 20 * round);
 		save_as(&file, buf_slice(&clean), encodings[encoding],
@@ -349,7 +352,7 @@ static void unescaped_input_is_refused(void)
 	READS(AS(RAW), "a\tC:\\temp\\\n", "a=C:\\\\temp\\\\|");
 	FAILS(AS(TSV), "a\t1\nb\t\\N\n",
 	      "line 2 of f: invalid vis(3) escape '\\N'");
-	FAILS(AS(TSV), "3\tset\ta\t1\n4\tdel\ta\n", "--follow");
+	FAILS(AS(TSV), "3\tset\ta\t1\n4\tdel\ta\n", "kv-watch");
 }
 
 static void another_format_is_named(void)

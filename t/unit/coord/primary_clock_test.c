@@ -115,6 +115,8 @@ static void a_clock_that_stood_still_shortens_no_ttl(void)
 {
 	for (unsigned first = 1; first <= 2; first++) {
 		begin(3);
+		set_expiring(leader(), "before");
+		check_same(3);
 		for (unsigned node = 1; node <= 3; node++)
 			sim_crash(net, node, SIM_KILL);
 		sim_skew(net, 1, HOUR_MS);

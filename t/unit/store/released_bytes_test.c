@@ -61,9 +61,9 @@ static const struct {
 	{"kv.raft", 10, 0xc950b60260f43181},
 	{"founding", 10, 0xf1096d839267f5b9},
 	{"vector change", 11, 0x1aba7fc9cedcfc00},
-	{"messages", 11, 0x2594b9a3ff062109},
+	{"messages", 11, 0xf58664e980909049},
 	{"kv.raft", 11, 0x4f21cd6086e4c141},
-	{"founding", 11, 0xf1096d839267f5b9},
+	{"founding", 11, 0xf6dac36f605d4713},
 	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 

@@ -1,0 +1,135 @@
+#!/usr/bin/env bats
+# Administration that was left half done blocks nothing, and splits nothing.
+# bats file_tags=full
+# shellcheck disable=SC2154 # cluster.bash sets variables
+
+setup() {
+	load ../support/helper
+	load ../support/cluster
+	load ../support/founding
+	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+abandon_an_addition() {
+	plan_cluster 4
+	members=${members%,*}
+	found_as first
+	[ "$mode" != raft ] || eventually kv-cluster transfer n1
+	run -75 kv-cluster add -t 1 "n4=127.0.0.1:${ports[n4]}"
+}
+
+@test "an abandoned addition blocks no transfer or repair, and still completes" {
+	mode=raft
+	abandon_an_addition
+	kv-cluster repair n3
+	kv-cluster transfer n2
+	spawn_node n4 --join --port "${ports[n4]}" --secret-file secret
+	eventually kv-get -a "127.0.0.1:${ports[n4]}" --stale first
+}
+
+@test "nor a repair or removal in masterless mode" {
+	mode=masterless
+	abandon_an_addition
+	kv-cluster repair n3
+	kv-cluster remove n4
+	check_first
+}
+
+old_majority_is_stopped() {
+	for node in n2 n3; do
+		await_info $node state removed
+		run -69 kv-set -a "127.0.0.1:${ports[$node]}" -t 1 refused 1
+		assert_output --partial 'removed from the cluster'
+	done
+}
+
+survive() {
+	found_as first
+	kill_node n1
+	kv-serve --survivor -d n1
+	up n1
+	old_majority_is_stopped
+	eventually kv-cluster status
+	for node in n1 n2 n3; do kill_node $node; done
+	up n2 n3
+	old_majority_is_stopped
+	run -69 kv-cluster status
+	up n1
+	eventually kv-set -a "127.0.0.1:${ports[n1]}" first 1
+	for node in n2 n3; do
+		add=(kv-cluster add -a "127.0.0.1:${ports[n1]}" "$node=127.0.0.1:${ports[$node]}")
+		# Versions cannot show that the survivor has missed no older write.
+		if [ "$mode" = masterless ]; then
+			run ! "${add[@]}"
+			assert_output --partial 'was not erased'
+			kill_node $node
+			mv $node $node.kept
+			up $node
+		fi
+		eventually "${add[@]}"
+	done
+	check_first
+}
+
+@test "a majority that a survivor has told of its removal serves nothing until it is added" {
+	mode=raft
+	survive
+}
+
+@test "so it is in masterless mode" {
+	mode=masterless
+	survive
+}
+
+survive_by_mistake() {
+	local order
+
+	found_as first
+	kill_node n1
+	eventually kv-set owner newer
+	kv-serve --survivor -d n1
+	up n1
+	old_majority_is_stopped
+	for order in 'n1 n2 n3' 'n3 n2 n1'; do
+		run -69 kv-cluster status -a "$(for node in $order; do
+			echo "127.0.0.1:${ports[$node]}"
+		done | paste -sd ,)"
+		assert_output --regexp "(${ports[n2]}|${ports[n3]})' has newer writes"
+	done
+	await_log n1 'keep its directory'
+	await_log n2 'keep its directory'
+	run -1 grep 'kv-cluster add' n?.log
+	for node in n2 n3; do kill_node $node; done
+	up n2
+	run -69 kv-cluster status
+	assert_output --partial 'has newer writes'
+	run -69 kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
+	assert_output --partial 'keep its directory'
+	[[ $(node_info n1 members) != *n2* ]]
+	# The node refuses too, if the order bypasses kv-cluster.
+	run -0 ask n1 '{"op":"cluster_add","node":"n2","address":"127.0.0.1:'"${ports[n2]}"'"}'
+	assert_output --partial 'was not erased'
+	await_info n2 state_code newer
+	kill_node n2
+	mv n2 kept
+	kv-serve --salvage -d kept --to salvaged
+	assert_equal "$(kv-get -d salvaged owner)" newer
+	up n2
+	eventually kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
+	kv-cluster status -a "127.0.0.1:${ports[n2]},127.0.0.1:${ports[n1]}"
+	# A node that is removed later has all that the survivor had.
+	kv-set -a "127.0.0.1:${ports[n1]}" later 1
+	kv-cluster remove -a "127.0.0.1:${ports[n1]}" n2
+	await_info n2 state removed
+	kv-cluster status -a "127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]}"
+}
+
+@test "the status fails if a survivor lacks the writes of nodes that it left out" {
+	mode=raft
+	survive_by_mistake
+}
+
+@test "and in masterless mode" {
+	mode=masterless
+	survive_by_mistake
+}

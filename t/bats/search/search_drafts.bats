@@ -1,0 +1,123 @@
+#!/usr/bin/env bats
+# The first filters on a large directory read the log, and give the same answers
+# as the index.
+
+setup() {
+	load ../support/helper
+	load ../support/sharing
+	cd "$BATS_TEST_TMPDIR" || exit
+	need_attributes
+	export KV_DIR=s
+	awk 'BEGIN { for (i = 0; i < 3000; i++)
+		printf "o:%d\t{\"n\":%d,\"a.b\":%d,\"u\":{\"c\":[\"c%d\"]},\"x\":\"row%d.%3000s\"}\n",
+			i, i % 97, i % 3, i % 5, i, "" }' | kv-set --bulk
+	kv-del o:96
+	kv-del --prefix o:11
+	kv-set o:110 '{"n":"96","u":{"c":["c1","c1",null]}}'
+	kv-set o:111 $'{"n":96,"x":"\xff"}'
+	kv-set --ttl 9000 o:112 '{"n":96}'
+	kv-set o:193 'not JSON'
+	kv-set --ttl 0.001 o:290 '{"n":96}'
+	kv-set few:1 '{"n":96}'
+	printf '{"n":96,"x":"%2000000s"}' '' | kv-set long:1 -
+}
+
+has_index() { [ -n "$(find s -name 'search.*')" ]; }
+
+first_filter() {
+	set_attribute s user.kv.drafts 0
+	kv-search "$@" 2>&1 || echo "status $?"
+}
+
+questions() {
+	first_filter -w n=96
+	first_filter -w '"a.b"=1' --or u.c=c2 --sort -n --then u.c -n 200
+	first_filter -w '!n' --values
+	first_filter -p o: --count-by u.c --sum n
+	first_filter -p o: --count-by u.c --sum n --offset 1 -n 2
+	first_filter -p o: --count-by u.c --sum n --offset 1
+	first_filter -p o: --count-by u.c --sum '"n'
+	first_filter -p o:11 --sum n
+	first_filter -p few: --count-by n
+	first_filter -p o:29 --columns n,u.c --sort n
+	first_filter -w 'n>95' -w 'u.c!=c1' --sum n
+	first_filter -w 'u."c"=c1' --count
+	first_filter -w N=1
+	first_filter --sort -x --offset 5 -n 3
+	first_filter -p long: -w 'n>1'
+	first_filter -p few: -w 'n>96'
+}
+
+@test "the third filter builds the index, which gives the same answers" {
+	questions >drafted
+	first_filter -w n=1
+	for _ in 1 2; do
+		kv-search --columns n >/dev/null
+	done
+	kv-search -c -w n=2
+	run ! has_index
+	run -0 script -qec 'kv-search -c -w n=3' /dev/null </dev/null
+	assert_output --partial 'building the search index'
+	has_index
+	questions | diff drafted -
+}
+
+@test "exports with a limit or a prefix count towards the index" {
+	for option in -n5 -po:; do
+		rm -f s/search.*
+		set_attribute s user.kv.drafts 2
+		kv-search "$option" --columns n >/dev/null
+		has_index
+	done
+}
+
+@test "a number that cannot be summed is an error only if there is a group" {
+	printf 'g:%s\t%s\n' 1 '{"t":"a","n":1}' 2 '{"n":1e9999}' | kv-set --bulk
+	run -65 kv-search -p g: --count-by misspelt --sum n
+	assert_output --partial misspelt
+	run -65 kv-search -p g: --count-by t --sum n
+	assert_output --partial "cannot sum 'g:2'"
+	run -65 kv-search -p g: --sum n
+}
+
+@test "a filter under a small prefix never builds the index" {
+	for _ in 1 2 3 4; do
+		assert_equal "$(kv-search -p few: -w n=96)" few:1
+	done
+	# More keys are read this way if all would have to be loaded otherwise.
+	seq -f 'some:%g	{"n":1}' 200 | kv-set --bulk
+	for _ in 1 2 3; do
+		assert_equal "$(kv-search -p some: -c -w n=1)" 200
+	done
+	run -1 kv-search -p few: -w other=1
+	run -1 kv-search -p none: -w n=1
+	run ! has_index
+	assert_equal "$(kv-search row7)" o:7
+}
+
+@test "a damaged value is reported without the index too" {
+	flip_text s 'row2999\.'
+	for prefix in o: o:299; do
+		run first_filter -p $prefix -w n=80
+		assert_line o:2990
+		assert_output --partial damaged
+		assert_line --regexp '^status [0-9]{2}$'
+	done
+}
+
+# bats test_tags=full
+@test "a first filter holds neither the keys nor the matches in memory" {
+	! sanitized || skip 'a sanitizer needs more memory'
+	export KV_DIR=large
+	seq 270000 | awk '{ printf "o:%d\t{\"id\":%d,\"g\":1}\n", $1, $1 }' |
+		kv-set --bulk
+	limited() {
+		set_attribute large user.kv.drafts 0
+		prlimit --data=$((12 << 20)) kv-search "$@"
+	}
+	assert_equal "$(limited --sort -id -n 1)" o:270000
+	for n in 262144 262145; do
+		run -0 limited -w "id<=$n" --count-by g --sum g
+		assert_output "$(printf '1\t%d\t%d' $n $n)"
+	done
+}

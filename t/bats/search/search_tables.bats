@@ -1,0 +1,94 @@
+# search_tables.bats - kv-search's columns, CSV and sums, and whole sheets
+# compared with SQLite.
+
+setup() {
+	load ../support/helper
+	load ../support/cluster
+	cd "$BATS_TEST_TMPDIR" || exit
+	load ../support/search_helper
+}
+
+sheets() {
+	python3 -B "$tests/search_tables.py" "$@"
+}
+
+@test "columns print any member on one line" {
+	kv-set -d s k $'{"s":"a\\tb\\u00e9","n":1.50,"z":null,"a,b":{"c.d":true},
+		"l":[{"x":1}, {"x":"y z"}],"nul":"\\u0000"}'
+	run -0 kv-search -d s --columns '@key, s,n,z' --columns '"a,b"."c.d",l,l.x'
+	assert_output $'k\ta\\tbé\t1.50\t\ttrue\t[{"x":1},{"x":"y z"}]\t[1,"y z"]'
+	run -0 kv-search -d s --columns @key,n,z,l.x --json
+	assert_output '{"key":"k","n":1.50,"z":null,"l.x":[1,"y z"]}'
+	assert_equal "$(kv-search -d s -0 --columns s,z,n | tr '\0' '|')" $'a\tbé||1.50|'
+	run -65 kv-search -d s -0 --columns n,nul
+	refute_output --partial 1.50
+}
+
+# bats test_tags=full
+@test "columns beyond the reply limit fail with advice that works" {
+	seq 100 | awk '{ printf "%03d\t{\"n\":%d", $1, $1
+		for (i = 0; i < 1000; i++) printf "%100s", ""
+		print "}" }' | kv-set -d s --bulk
+	start_server --max-memory 64M
+	run -65 kv-search --columns n
+	assert_output --partial 'page with --limit and --offset'
+	run -65 kv-search --values --sort n
+	refute_output --partial -- --columns
+	run -65 kv-search --values --columns n
+	refute_output --partial -- --columns
+	run -0 kv-search --columns n --limit 50 --offset 50
+	assert_output "$(seq 51 100)"
+}
+
+@test "CSV keeps tabs and newlines, and escapes other control characters" {
+	kv-set -d s control $'a\tb\nc\ed'
+	run -0 kv-get -d s --csv -p control
+	assert_output $'key,value\ncontrol,"a\tb\nc\\033d"'
+}
+
+@test "CSV has a header, and no formula unless it is exact" {
+	kv-set -d s @k '{"=a":"=1+1","n":-1e2,"t":"x,\"y\""}'
+	run -0 kv-search -d s --columns =a,n,t --csv
+	assert_output $'\'=a,n,t\n\'=1+1,-1e2,"x,""y"""'
+	run -0 kv-search -d s --columns =a --csv --exact
+	assert_output $'=a\n=1+1'
+	run -0 kv-search -d s --csv x
+	assert_output $'key\n\'@k'
+	run -0 kv-search -d s --count-by =a --sum n --csv
+	assert_output $'\'=a,count,sum\n\'=1+1,1,-100'
+	run -1 kv-search -d s -w n=0 --columns n,t --csv
+	assert_output n,t
+}
+
+@test "options that make no table are refused" {
+	kv-set -d s k '{"a":1}'
+	for options in '--or a' '--then a' '--columns a,' '--columns a --sum a' \
+		'--columns a -c' '--sum a -c' '--sum a --sort a' '--csv -j a'; do
+		read -ra words <<<"$options"
+		run -2 kv-search -d s "${words[@]}"
+	done
+}
+
+@test "a sheet in a directory answers as SQLite does" {
+	sheets 1 1 -d s
+}
+
+# bats test_tags=full
+@test "sheets on a server answer as SQLite does" {
+	start_server
+	sheets 2 10
+}
+
+# bats test_tags=full
+@test "sheets on every node of a cluster answer as SQLite does" {
+	in_ceph && skip 'these are clusters without Ceph'
+	for mode in raft masterless; do
+		mkdir "$BATS_TEST_TMPDIR/$mode"
+		cd "$BATS_TEST_TMPDIR/$mode"
+		start_cluster 3 --mode "$mode"
+		for n in 1 2 3; do
+			sheets "${n}0" "${n}1" -a "127.0.0.1:${ports[n$n]}"
+		done
+		kill "${pids[@]}"
+	done
+}
