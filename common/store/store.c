@@ -13,8 +13,10 @@ uint64_t store_now(const struct store *s)
 {
 	if (s->snapshot_ms != 0)
 		return s->snapshot_ms;
-	return s->options.now_ms != NULL ? s->options.now_ms(s->options.now_arg)
-					 : clock_wall_ms() - s->clock_doubt_ms;
+	return (s->options.now_ms != NULL
+			? s->options.now_ms(s->options.now_arg)
+			: clock_wall_ms()) -
+	       s->clock_doubt_ms;
 }
 
 uint64_t store_txn_now(const struct store *s)
