@@ -383,7 +383,7 @@ bool store_is_short(const struct store *s)
 
 bool store_uses_reserve(const struct store *s)
 {
-	return s->space.credit < 0;
+	return s->space.credit < 0 && !space_is_overdrawn(s);
 }
 
 bool store_is_full(const struct store *s, const char **why)

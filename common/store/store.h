@@ -312,7 +312,8 @@ int store_failed(const struct store *s, const char **why);
 bool store_is_full(const struct store *s, const char **why);
 /* The same, but also while compaction may yet make room. */
 bool store_is_short(const struct store *s);
-/* Whether deletions have begun to use the space that is kept for them. */
+/* Whether deletions have begun to use the space that is kept for them, and
+ * nobody else has taken more. */
 bool store_uses_reserve(const struct store *s);
 /* After KV_EFULL: whether compaction, here or on other nodes, may yet make room
  * for that write. */

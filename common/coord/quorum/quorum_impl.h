@@ -330,6 +330,7 @@ struct stored_writes {
 /* Condition of the local store. */
 struct quorum_health {
 	bool failed;		     /* the store is read-only */
+	uint64_t deleted_ms;	     /* when a large deletion last began */
 	bool has_found_full;	     /* the last quorum_take() did */
 	char full_why[ERR_TEXT_MAX]; /* of the last one that did */
 	uint64_t whole_ms;	     /* start of the timer of mind_damage() */

@@ -14,6 +14,7 @@
 #include <sys/param.h>
 
 #define SMALL_DELETION ((size_t)16 << 10)
+#define PURGE_MS 15000u
 /* Who has not confirmed a write by then may lack it for good. */
 #define TAIL_MS 1000u
 /* A pack of more bytes gets a frame of its own. */
@@ -81,12 +82,19 @@ static void fail_for_now(struct quorum *q, struct quorum_op *op)
 		     });
 }
 
-/* Tombstones take space until they are purged, and purging needs the rest of
- * the reserve. */
-static bool awaits_purge(const struct quorum *q, const struct quorum_op *op)
+/* Large deletions must not outrun compaction and purging, which need the rest
+ * of the reserve. The purge may never come, so that wait is bounded. */
+static bool awaits_room(struct quorum *q, const struct quorum_op *op)
 {
-	return op->reply.op == OP_DELETE && op->pack.len > SMALL_DELETION &&
-	       store_uses_reserve(q->store) && will_purge(q);
+	if (op->reply.op != OP_DELETE || op->pack.len <= SMALL_DELETION)
+		return false;
+	if (store_is_short(q->store) && store_awaits_room(q->store))
+		return true;
+	if (store_uses_reserve(q->store) && will_purge(q) &&
+	    q->now < q->health.deleted_ms + PURGE_MS)
+		return true;
+	q->health.deleted_ms = q->now;
+	return false;
 }
 
 void quorum_give_tags(struct quorum *q)
@@ -102,7 +110,7 @@ void quorum_give_tags(struct quorum *q)
 				     quorum_verifies_ms(op->item_bytes) +
 				     quorum_grace_ms(q))
 			quorum_fail_reach(q, op);
-		else if (awaits_purge(q, op))
+		else if (awaits_room(q, op))
 			fail_for_now(q, op);
 		else if (quorum_pack_is_large(q, buf_slice(&op->pack)))
 			quorum_move(q, op, OP_IS_LARGE);
@@ -184,7 +192,8 @@ static void fail_full(struct quorum *q, struct quorum_op *op)
 static void fail_unknown(struct quorum *q, struct quorum_op *op)
 {
 	bool may_fit = op->reply.op == OP_DELETE &&
-		       op->refusal == QUORUM_IS_FULL && will_purge(q);
+		       op->refusal == QUORUM_IS_FULL &&
+		       quorum_who_is_up(q) == quorum_everyone(&q->group);
 
 	quorum_reply(q, op,
 		     &(struct reply){

@@ -35,7 +35,7 @@ static bool has_backlog(const struct quorum *q)
 	return q->sweep.odd == 0 &&
 	       q->sweep.members == quorum_everyone(&q->group) &&
 	       store_register_deleted(q->store) >
-		       (store_is_short(q->store)
+		       (store_uses_reserve(q->store)
 				? 0
 				: BACKLOG_KEYS +
 					  (store_register_live(q->store) /

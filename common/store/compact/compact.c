@@ -72,6 +72,9 @@ static void compaction_free(struct store *s, struct compaction *c)
 	s->space.copy_bytes = 0;
 	s->space.sweep_ms = store_now(s);
 	space_made(&s->space);
+	/* The ballast takes what was freed, before another program does. */
+	if (s->space.tight)
+		s->space.drawn_ms = s->space.sized_ms = 0;
 	free(c->others);
 	free(c->fingers);
 	free(c->out_tmp);

@@ -277,6 +277,7 @@ int store_import_finish(struct store_import *im, uint64_t index, uint64_t term)
 
 #define MARKER_TEXT "kv-switch 1\nsegments %llu\n"
 #define MARKER_MAX 96
+#define SWITCH_BYTES ((uint64_t)128 << 10)
 
 /* ---- what is there ---- */
 
@@ -417,6 +418,10 @@ int store_import_switch(const char *dir, struct fs *fs)
 		r = err_set(KV_EUSAGE, "no complete snapshot import in '%s'",
 			    dir);
 	} else {
+		/* Closing the old store may have refilled its ballast. */
+		if (fs_is_shared(fs) && fs_room(fs, dir) < SWITCH_BYTES)
+			(void)ballast_free(fs, dir, SWITCH_BYTES,
+					   BALLAST_STATE);
 		marker_text(text, segments, FORMAT_2);
 		r = directory_replace(fs, dir, IMPORT_MARKER, text,
 				      strlen(text));
