@@ -33,7 +33,7 @@ static const struct form {
 	[FRAME_PROBE] = {{1, 8}, true, false},
 	[FRAME_ECHO] = {{1, 8, 1}, true, false},
 	[FRAME_SENTINEL_PORT] = {{8, 2}, true, false},
-	[FRAME_SURVIVOR] = {{8, 8}, true, false},
+	[FRAME_SURVIVOR] = {{8, 8, 8}, true, false},
 	[FRAME_CRAMPED] = {{8, 8, 8}, true, false},
 	[FRAME_HELLO] = {{0}, true, true},
 	[FRAME_PROOF] = {{0}, true, true},

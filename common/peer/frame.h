@@ -147,7 +147,7 @@ struct frame {
 			uint64_t node;
 		} health;
 		struct {
-			uint64_t term, index;
+			uint64_t term, index, sum;
 		} survivor;
 		struct {
 			uint64_t node, dir_id, list; /* members as of */

@@ -13,6 +13,8 @@ void last_write_format(struct last_write w, struct buf *out)
 	else
 		buf_printf(out, "term %" PRIu64 " entry %" PRIu64, w.term,
 			   w.index);
+	if (w.sum != 0)
+		buf_printf(out, " sum %" PRIx64, w.sum);
 }
 
 struct last_write last_write_parse(struct slice text)
@@ -24,7 +26,8 @@ struct last_write last_write_parse(struct slice text)
 	/* NOLINTBEGIN(cert-err34-c): last_write_format() has written it */
 	if (sscanf(line, "term %" SCNu64 " entry %" SCNu64, &w.term,
 		   &w.index) == 2 ||
-	    sscanf(line, "version %" SCNu64, &w.index) == 1)
+	    sscanf(line, "version %" SCNu64 " sum %" SCNx64, &w.index,
+		   &w.sum) >= 1)
 		return w;
 	/* NOLINTEND(cert-err34-c) */
 	return (struct last_write){0};

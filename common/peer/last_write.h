@@ -10,6 +10,7 @@
 /* In masterless mode the term is 0, and the index is the highest version. */
 struct last_write {
 	uint64_t term, index;
+	uint64_t sum; /* of a masterless survivor: over its keys and versions */
 };
 
 /* "term 2 entry 57" or "version 4098", as it is stored and printed. */

@@ -96,7 +96,7 @@ struct primary_options {
 	bool (*is_crippled)(void *arg);
 	/* The id of that store, and how much it has on disk for good. */
 	uint64_t (*holdings)(void *arg, uint64_t *store_id);
-	const struct store *(*data)(void *arg); /* that store */
+	struct store *(*data)(void *arg); /* that store */
 	/* Begins or goes on to empty it. True: that is done, and on disk. */
 	bool (*empty)(void *arg);
 	/* The state to report to the members (coord/health.h). */

@@ -5,16 +5,21 @@
  * left out may have later ones, which the cluster had acknowledged. Adding such
  * a node would erase them, so the leader tells each learner where the survivor
  * began, and the learner refuses if it has more.
+ *
+ * A masterless survivor may also lack older writes than its last one. So there
+ * a learner refuses unless it has the same keys in the same versions.
  */
 #include "coord/primary/primary_impl.h"
 
 #include "base/err.h"
 #include "store/register.h"
 
+#include <xxhash.h>
+
 struct last_write primary_write_at(const struct store *s, bool masterless,
 				   uint64_t entry)
 {
-	struct last_write w = {0, entry};
+	struct last_write w = {.index = entry};
 
 	if (masterless)
 		w.index = store_register_highest(s);
@@ -45,13 +50,37 @@ struct last_write primary_survivor(const struct primary *p)
 	return last_write_parse(text);
 }
 
+static bool add_to_sum(void *sum, const struct register_item *item)
+{
+	if (!item->deleted)
+		*(uint64_t *)sum += XXH3_64bits_withSeed(
+			item->key.data, item->key.len, item->tag);
+	return true;
+}
+
+/* It reads all keys in one step, but only once in a recovery. 0: not known. */
+static uint64_t sum_keys(const struct primary *p)
+{
+	uint64_t sum = 0;
+
+	return p->options.masterless &&
+			       store_register_walk(
+				       p->options.data(p->options.arg),
+				       &(struct range){0}, slice_str(""),
+				       add_to_sum, &sum) == 0
+		       ? sum | 1
+		       : 0;
+}
+
 int primary_record_survival(struct primary *p)
 {
 	struct change c = {.key = slice_str(SURVIVOR_KEY)};
+	struct last_write w = primary_last_write(p);
 	struct buf text = {0};
 	int r;
 
-	last_write_format(primary_last_write(p), &text);
+	w.sum = sum_keys(p);
+	last_write_format(w, &text);
 	c.value = buf_slice(&text);
 	r = buf_failed(&text) ? err_no_memory("the log")
 			      : store_log_propose(p->store, &c, 1);
@@ -72,35 +101,42 @@ void primary_send_survivor(struct primary *p, const struct member *learner)
 		(void)primary_send(p, learner->id,
 				   &(struct frame){
 					   .kind = FRAME_SURVIVOR,
-					   .survivor = {w.term, w.index},
+					   .survivor = {w.term, w.index, w.sum},
 				   });
 }
 
 void primary_take_survivor(struct primary *p, const struct frame *f)
 {
-	p->members.survivor =
-		(struct last_write){f->survivor.term, f->survivor.index};
+	p->members.survivor = (struct last_write){
+		f->survivor.term, f->survivor.index, f->survivor.sum};
 	p->members.survivor_ms = p->now;
+}
+
+static bool has_newer_writes(const struct primary *p)
+{
+	struct last_write known = primary_survivor(p);
+	struct last_write survivor = p->members.survivor;
+
+	if (!primary_has_keys(p) || survivor.sum == 0)
+		return last_write_is_lost(primary_last_write(p), known,
+					  survivor);
+	return last_write_is_before(known, survivor) &&
+	       sum_keys(p) != survivor.sum;
 }
 
 bool primary_may_be_erased(struct primary *p, const struct raft_message *m)
 {
 	struct membership *own = &p->members;
-	bool had_newer_writes = own->has_newer_writes;
 
 	if (m->term <= p->state.term + (SURVIVOR_TERMS / 2) ||
 	    !knows_survivors(primary_handshake_of(p, m->from)))
 		return true;
 	/* The leader repeats its message. */
-	if (own->survivor_ms == 0 ||
+	if (own->has_newer_writes || own->survivor_ms == 0 ||
 	    p->now > own->survivor_ms + HEALTH_VALID_MS)
 		return false;
-	/* A masterless survivor may lack older writes than its last one. */
-	own->has_newer_writes = last_write_is_lost(
-		primary_has_keys(p) ? (struct last_write){0, UINT64_MAX}
-				    : primary_last_write(p),
-		primary_survivor(p), own->survivor);
-	if (own->has_newer_writes && !had_newer_writes)
+	own->has_newer_writes = has_newer_writes(p);
+	if (own->has_newer_writes)
 		primary_say(
 			p, "this node may have writes that the survivor lacks, "
 			   "so it is not erased: to add it, restart it "

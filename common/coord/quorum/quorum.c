@@ -790,7 +790,7 @@ static uint64_t holdings(void *arg, uint64_t *id)
 	return q->disk.on_disk;
 }
 
-static const struct store *data(void *arg)
+static struct store *data(void *arg)
 {
 	return ((const struct quorum *)arg)->store;
 }

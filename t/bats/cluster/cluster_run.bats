@@ -43,7 +43,7 @@ in_background() {
 			kv-cluster status --json | jq -c "[.mode, .up]"'
 		assert_line $'k\tdurable'
 		assert_line k
-		assert_line "[\"$mode\",$([ $mode = solo ] && echo 1 || echo 3)]"
+		assert_line "[\"${mode/raft/primary}\",$([ $mode = solo ] && echo 1 || echo 3)]"
 		nothing_is_left
 	done
 }

@@ -57,16 +57,7 @@ survive() {
 	up n1
 	eventually kv-set -a "127.0.0.1:${ports[n1]}" first 1
 	for node in n2 n3; do
-		add=(kv-cluster add -a "127.0.0.1:${ports[n1]}" "$node=127.0.0.1:${ports[$node]}")
-		# Versions cannot show that the survivor has missed no older write.
-		if [ "$mode" = masterless ]; then
-			run ! "${add[@]}"
-			assert_output --partial 'was not erased'
-			kill_node $node
-			mv $node $node.kept
-			up $node
-		fi
-		eventually "${add[@]}"
+		kv-cluster add -a "127.0.0.1:${ports[n1]}" "$node=127.0.0.1:${ports[$node]}"
 	done
 	check_first
 }
@@ -132,4 +123,21 @@ survive_by_mistake() {
 @test "and in masterless mode" {
 	mode=masterless
 	survive_by_mistake
+}
+
+@test "a masterless node is not erased for a survivor that has missed an older write" {
+	mode=masterless
+	found_as first
+	kill_node n1
+	eventually kv-set owner missed
+	for node in n2 n3; do kill_node $node; done
+	kv-serve --survivor -d n1
+	up n1
+	eventually kv-set -a "127.0.0.1:${ports[n1]}" later 1
+	kill_node n1
+	kv-serve --survivor -d n1 # its last write is now the newest
+	up n1 n2
+	run ! kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
+	assert_output --partial 'was not erased'
+	grep -qa missed n2/*.log
 }

@@ -278,7 +278,7 @@ id_of() {
 @test "the state has the same members whatever is known" {
 	kv_setup
 	names='[.nodes[] | keys_unsorted | join(" ")] | unique | .[]'
-	nodes='node address up role state release pid term leader last_index applied_index lag uptime_seconds disk_bytes keys clock_ahead_ms'
+	nodes='node address up role state state_code release pid term leader last_index applied_index lag uptime_seconds disk_bytes keys clock_ahead_ms'
 	all='mode quorum up leader term nodes'
 	assert_equal "$(kv_status "$names")" "$nodes"
 	assert_equal "$(kv_status 'keys_unsorted | join(" ")')" "$all"
