@@ -26,8 +26,9 @@ uint64_t store_txn_now(const struct store *s)
 	if (ms == NULL)
 		return store_now(s);
 	if (*ms == 0)
-		*ms = store_now(s);
-	return *ms;
+		*ms = store_now(s) +
+		      s->clock_doubt_ms; /* as txn_now() has it */
+	return *ms - s->clock_doubt_ms;
 }
 
 uint64_t store_expiry_clock(const struct store *s)

@@ -126,6 +126,7 @@ static void follow_majority(struct primary *p)
 
 	if (p->events.follow_clock != NULL) {
 		p->events.follow_clock(origin);
+		p->clocks.doubt_ms = doubt_ms;
 		if (p->store != NULL)
 			store_log_doubt_clock(p->store, doubt_ms);
 	}

@@ -25,6 +25,7 @@ struct peer_clock {
 struct peer_clocks {
 	struct peer_clock peers[MEMBERS_MAX];
 	int64_t own_origin_ms;
+	uint64_t doubt_ms; /* see store_log_doubt_clock() */
 	uint64_t due_ms;   /* of primary_mind_clocks() */
 	uint64_t eager_ms; /* until then it is due in every iteration */
 	bool is_wrong;	   /* this node's, as the log has said */

@@ -9,6 +9,7 @@
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_conn.h"
 #include "reach.h"
+#include "store/log/store_log.h"
 #include "store/store.h"
 #include "test.h"
 
@@ -577,6 +578,23 @@ static void hello_chooses_the_version(void)
 	finish();
 }
 
+static void every_ttl_starts_at_the_later_of_two_clocks(void)
+{
+	static const char *const commands[] = {
+		"SET k v EX 600", "SETEX k 600 v", "SET k v XX EX 600",
+		"EXPIRE k 600", "GETEX k EX 600"};
+
+	fresh();
+	for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
+		CHECK_STR(say("SET k v"), "+OK");
+		store_log_doubt_clock(s, 3600000);
+		CHECK(say(commands[i])[0] != '-');
+		store_log_doubt_clock(s, 0);
+		CHECK_STR(say("TTL k"), ":600");
+	}
+	finish();
+}
+
 static void replies_can_be_left_out(void)
 {
 	fresh();
@@ -959,7 +977,9 @@ TEST_MAIN(T(what_is_set_is_got_also_after_opening_again),
 	  T(a_forgotten_cursor_is_found_again),
 	  T(a_cursor_whose_key_is_gone_goes_on_or_is_refused),
 	  T(scan_leaves_expired_keys_out), T(every_key_may_be_the_random_one),
-	  T(hello_chooses_the_version), T(replies_can_be_left_out),
+	  T(hello_chooses_the_version),
+	  T(every_ttl_starts_at_the_later_of_two_clocks),
+	  T(replies_can_be_left_out),
 	  T(quit_and_broken_framing_end_the_connection),
 	  T(what_looks_like_http_is_not_answered),
 	  T(errors_of_the_store_are_told_in_redis_words),
