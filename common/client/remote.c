@@ -36,6 +36,7 @@
 #include "base/inet.h"
 #include "client/autostart.h"
 #include "client/dial.h"
+#include "client/refusal.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
 #include "types/part.h"
@@ -100,12 +101,13 @@ struct remote {
 	uint64_t moved_ms;   /* when this attempt last advanced */
 	uint64_t silence_ms; /* that a write gets after an interim reply */
 	bool is_selective;   /* a read does not wait for a node that lags */
-	bool is_unopened;   /* it has not tried to connect yet */
-	bool is_sent;	    /* the request, in advance or while connecting */
-	bool is_cut_off;    /* the last request was never acknowledged */
-	unsigned rtt_ms;    /* of the last connection */
-	unsigned ahead;	    /* unread replies to requests for CURSOR_NEXT */
-	bool has_next_page; /* the first of them continues the last reply */
+	bool is_unopened;    /* it has not tried to connect yet */
+	bool is_sent;	     /* the request, in advance or while connecting */
+	bool is_cut_off;     /* the last request was never acknowledged */
+	unsigned rtt_ms;     /* of the last connection */
+	bool lacks_next;     /* a server has had no buffers for CURSOR_NEXT */
+	unsigned ahead;	     /* unread replies to requests for CURSOR_NEXT */
+	bool has_next_page;  /* the first of them continues the last reply */
 	struct arena *arena;
 	/* Who writes, and how many writes there were; with several addresses.
 	 */
@@ -343,7 +345,8 @@ static int ask_ahead(struct remote *r, const struct request *req,
 	size_t sent;
 	int e;
 
-	if (r->rtt_ms < AHEAD_RTT_MS || r->out.len >= SHORT_BYTES)
+	if (r->rtt_ms < AHEAD_RTT_MS || r->lacks_next ||
+	    r->out.len >= SHORT_BYTES)
 		return 0;
 	next.cursor = slice_str(CURSOR_NEXT);
 	for (; r->ahead < AHEAD_PAGES; r->ahead++)
@@ -443,6 +446,19 @@ static int round_trip(struct remote *r, const struct request *req,
 	return code;
 }
 
+/* The same, and again with its own cursor if the server cannot read ahead. */
+static int exchange(struct remote *r, const struct request *req,
+		    uint64_t *deadline_ms, struct reply *reply, bool *again)
+{
+	int code = round_trip(r, req, deadline_ms, reply, again);
+
+	if (code != 0 || reply->code == 0 || r->ahead == 0 ||
+	    refusal_cause(reply) != CAUSE_BAD_CURSOR)
+		return code;
+	r->lacks_next = true;
+	return round_trip(r, req, deadline_ms, reply, again);
+}
+
 /* Whether the reply leaves hope that another node, or the same one a little
  * later, has a better one. */
 static bool is_passing(const struct reply *reply)
@@ -538,7 +554,7 @@ static int ask_once(struct remote *r, const struct request *req,
 					clock_monotonic_ms() + r->timeout_ms;
 		}
 		if (r->socket.fd >= 0)
-			code = round_trip(r, req, &deadline_ms, reply, &again);
+			code = exchange(r, req, &deadline_ms, reply, &again);
 	}
 	return code;
 }
@@ -615,7 +631,7 @@ static int ask_any(struct remote *r, const struct request *req,
 		r->is_selective = request_traits(req)->reads_only &&
 				  may_repeat(req) &&
 				  tries <= r->addresses.count / 2;
-		code = round_trip(r, req, &until, reply, &again);
+		code = exchange(r, req, &until, reply, &again);
 		deadline_ms = MAX(deadline_ms, base_ms + r->moved_ms - began);
 		if (is_free && r->transport.hung != NULL)
 			deadline_ms = MAX(deadline_ms,

@@ -221,3 +221,28 @@ numbers() {
 		assert_output --partial 'URLs are not accepted'
 	done
 }
+
+# bats test_tags=full
+@test "a distant scan goes on if the server has no buffers to read ahead" {
+	cat >distant.c <<-'END'
+		#define _GNU_SOURCE
+		#include <netinet/in.h>
+		#include <netinet/tcp.h>
+		#include <sys/syscall.h>
+		#include <unistd.h>
+		int getsockopt(int fd, int level, int name, void *value, socklen_t *len)
+		{
+			long r = syscall(SYS_getsockopt, fd, level, name, value, len);
+
+			if (r == 0 && level == IPPROTO_TCP && name == TCP_INFO)
+				((struct tcp_info *)value)->tcpi_rtt = 10000;
+			return r;
+		}
+	END
+	gcc -shared -fPIC distant.c -o distant.so
+	start_server --max-line 8M --max-buffers 32M
+	seq -f $'k%06g\t'"$(printf %0100d 0)" 100000 | tee rows | kv-set --bulk --chunk 10000
+	ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$PWD/distant.so \
+		kv-get -a "127.0.0.1:$port" --prefix k >got
+	cmp rows got
+}
