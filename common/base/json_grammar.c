@@ -239,6 +239,7 @@ const char *json_skip_literal(const char *at, const char *end,
 struct nesting {
 	unsigned depth;
 	char closers[JSON_NESTING_MAX];
+	struct slice names[JSON_DEPTH_MAX]; /* of their members, with limits */
 };
 
 static const char *open_container(struct nesting *n, const char *at,
@@ -249,6 +250,8 @@ static const char *open_container(struct nesting *n, const char *at,
 	if (has_limits(strict) && strict->depth + n->depth == JSON_DEPTH_MAX)
 		return json_syntax_error(strict, at,
 					 "nested more than 32 levels deep");
+	if (has_limits(strict))
+		n->names[n->depth] = strict->name;
 	n->closers[n->depth++] = *at == '{' ? '}' : ']';
 	return json_skip_space(at + 1, end);
 }
@@ -270,6 +273,8 @@ static const char *next_member(struct nesting *n, const char *at,
 					      : "a ',' or ']' is missing");
 		at++;
 		n->depth--;
+		if (has_limits(strict))
+			strict->name = n->names[n->depth];
 	}
 	return at;
 }

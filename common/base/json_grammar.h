@@ -25,7 +25,7 @@ struct json_strict {
 	/* These are set by what is skipped. */
 	bool escaped;	   /* a string had a backslash */
 	unsigned members;  /* of the outermost container */
-	struct slice name; /* of the last member, with its escapes */
+	struct slice name; /* of the innermost member, with its escapes */
 
 	/* After NULL. */
 	enum json_fault {

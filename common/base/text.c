@@ -7,6 +7,7 @@
 #include "base/err.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -146,6 +147,13 @@ static int start(struct text_input *t)
 
 	if (encoding == NULL && !STARTS(buf_slice(&t->data), TEXT_BOM))
 		encoding = t->declared;
+	if (r == 0 && encoding != NULL && t->data.len != 0 &&
+	    fnmatch("UTF?(-)@(16|32)", encoding, FNM_EXTMATCH | FNM_CASEFOLD) ==
+		    0)
+		r = err_set(KV_EDATA,
+			    "%s has no byte order mark: give --encoding %sLE "
+			    "or %sBE",
+			    t->name, encoding, encoding);
 	if (r == 0 && encoding != NULL)
 		r = open_converter(t, encoding);
 	if (r == 0 && encoding != NULL)

@@ -35,7 +35,7 @@ struct capabilities {
 
 #define REFUSE_ADMINISTER "this server is not a cluster node"
 #define REFUSE_INJECT "debug_unreliable requires a solo server"
-#define REFUSE_NOTIFY "per-command keyspace events require solo or primary mode"
+#define REFUSE_NOTIFY "per-command keyspace events require solo or Raft mode"
 #define REFUSE_NODE_THREADS \
 	"a cluster node has one event loop: --threads requires --mode solo"
 

@@ -171,6 +171,19 @@ static void inspect(struct source *s, struct slice line)
 			    "it is; the file may have mixed line ends");
 }
 
+/* Whether both the tab and the line end have a NUL on the same side. */
+static bool is_wide(struct source *s, struct slice line, const char *tab)
+{
+	const char *end = line.data + line.len;
+	struct slice rest = text_unread(&s->in);
+
+	if (tab != line.data && tab[-1] == '\0' &&
+	    (end[-1] == '\0' || rest.len == 0))
+		return true;
+	return tab + 1 != end && tab[1] == '\0' &&
+	       (rest.len != 0 ? rest.data[0] == '\0' : end[-1] == '\0');
+}
+
 static int next_raw(struct source *s, void *state, struct change *out)
 {
 	bool is_early = text_offset(&s->in) < INSPECTED_BYTES;
@@ -184,6 +197,11 @@ static int next_raw(struct source *s, void *state, struct change *out)
 	if (tab == NULL)
 		return source_fail(s, KV_EDATA,
 				   "missing tab between key and value");
+	if (s->records == 0 && is_wide(s, line, tab))
+		return source_fail(s, KV_EDATA,
+				   "this looks like UTF-16 or UTF-32 without a "
+				   "byte order mark: "
+				   "give --encoding, such as UTF-16LE");
 	*out = (struct change){.kind = CHANGE_SET};
 	out->key = slice_of(line.data, (size_t)(tab - line.data));
 	out->value = slice_from(line, out->key.len + 1);

@@ -59,6 +59,11 @@ start_waiter() {
 		run -65 kv-set --bulk < <(printf 'a\t1\n' | iconv -t $encoding)
 		assert_output --partial "--encoding $encoding"
 		printf 'a\t1\n' | iconv -t $encoding | kv-set --bulk --encoding $encoding
+		printf 'Łódź\t1\nимя\t2' | iconv -t $encoding >wide
+		run -65 kv-set --bulk --format tsv wide
+		assert_output --partial 'without a byte order mark'
+		run -65 kv-set --bulk --format csv --encoding utf-16 wide
+		assert_output --partial 'no byte order mark'
 	done
 }
 

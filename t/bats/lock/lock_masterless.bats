@@ -238,7 +238,7 @@ is_compacted() {
 		assert_output "${command%% *}: a masterless cluster does not support fenced writes; $instead"
 	done
 	run -2 kv-queue work job: touch never
-	assert_output "kv-lock: a masterless cluster does not support job queues; $instead"
+	assert_output "kv-queue: a masterless cluster does not support job queues; $instead"
 	for members in '"prefix":"job:"' \
 		'"key":"job:1","if_version":"1"' '"key":"job:1","died":true'; do
 		run -0 ask n1 "{\"op\":\"unlock\",\"value\":\"me\",$members}"

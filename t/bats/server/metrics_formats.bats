@@ -84,3 +84,14 @@ on_each_node() {
 	EOT
 	[ "$(grep -cx 'Vary: Accept' heads)" -eq 3 ]
 }
+
+@test "a request for OpenMetrics does not decide the format of the next" {
+	start_server
+	http 'HEAD /metrics HTTP/1.1' 'Accept: application/openmetrics-text' '' \
+		'HEAD /metrics HTTP/1.1' 'Accept: text/plain' | tr -d '\r' >heads
+	run -0 sed -n 's/^Content-Type: //p' heads
+	assert_output - <<-'EOT'
+		application/openmetrics-text; version=1.0.0; charset=utf-8
+		text/plain; version=0.0.4; charset=utf-8
+	EOT
+}

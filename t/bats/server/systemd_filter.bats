@@ -26,7 +26,7 @@ confine_servers() {
 	confine_servers kill
 	run -0 env -i PATH="${PATH//"$BATS_LIBEXEC:"/}" BUILD="$PWD/bin" \
 		TMPDIR="$PWD" KV_SERVE_OPTIONS=--threads=2 \
-		bats --tap "$tests"/{crud,audit}.bats 3>&-
+		bats --tap "$source_dir"/t/bats/{client/crud,security/audit}.bats 3>&-
 }
 
 @test "a cluster with TLS, scripts and searches stays within the filter" {

@@ -205,7 +205,7 @@ clean_up() {
 	status=0
 	reap "$follower" || status=$?
 	[ "$status" -eq 69 ]
-	grep -q "kv-get: .*kv.sock" complaint
+	grep -q "kv-watch: .*kv.sock" complaint
 }
 
 @test "what is no longer in the history is listed anew" {

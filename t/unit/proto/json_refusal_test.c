@@ -155,6 +155,18 @@ static void text_that_is_no_text_is_refused_by_name(void)
 			      "in a string must be escaped");
 }
 
+static void bad_text_is_blamed_on_the_member_around_it(void)
+{
+	CHECK_INT(parse("{\"keys\":[{\"id\":1},\"\\ud83d\"]}"), KV_EDATA);
+	CHECK(strstr(err_text(), "'keys' contains") != NULL);
+}
+
+static void an_escaped_replacement_character_is_no_lone_surrogate(void)
+{
+	CHECK_INT(parse("{\"op\":\"get\",\"key\":\"\\ufffd\"}"), 0);
+	CHECK(slice_eq(req.keys[0], slice_str("\xef\xbf\xbd")));
+}
+
 static void fields_are_known_and_belong_to_the_op(void)
 {
 	static const struct refusal table[] = {
@@ -513,6 +525,8 @@ static void a_flood_of_values_is_refused(void)
 TEST_MAIN(T(what_is_not_json_is_refused_with_the_place),
 	  T(numbers_keep_to_the_grammar),
 	  T(text_that_is_no_text_is_refused_by_name),
+	  T(bad_text_is_blamed_on_the_member_around_it),
+	  T(an_escaped_replacement_character_is_no_lone_surrogate),
 	  T(fields_are_known_and_belong_to_the_op),
 	  T(types_and_ranges_are_checked), T(a_ttl_is_finite_and_above_zero),
 	  T(a_limit_is_a_whole_number_that_a_double_holds),
