@@ -481,7 +481,9 @@ static bool choose(struct store *s, struct store_task *task)
 	if (front_task_begin(s, task))
 		return true;
 	task->kind = TASK_COPY;
-	task->job = copy_job_begin(s, task->now_ms);
+	task->job = s->work.task_failed_ms[TASK_COPY] != SUSPENDED
+			    ? copy_job_begin(s, task->now_ms)
+			    : NULL;
 	if (task->job != NULL)
 		return true;
 	task->kind = TASK_TRAIN;
@@ -688,10 +690,12 @@ static int run_tasks(struct store *s)
 		kind = task->kind;
 		store_task_run(task);
 		r = store_task_end(s, task);
-		if (r == KV_EFULL) {
+		/* A copy that finds the disk full reports no error. */
+		if (r == KV_EFULL ||
+		    (kind == TASK_COPY && s->work.copies[COPY_ZSTD].failed))
 			s->work.task_failed_ms[kind] = SUSPENDED;
+		if (r == KV_EFULL)
 			full = r;
-		}
 	} while (r == 0 || r == KV_EFULL);
 	for (unsigned kind = 0; kind <= TASK_COMPACT; kind++)
 		if (s->work.task_failed_ms[kind] == SUSPENDED)

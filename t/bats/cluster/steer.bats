@@ -237,12 +237,14 @@ id_of() {
 @test "a repair after an interrupted one has finished erases the node again" {
 	start_local_cluster
 	node=$(kv_follower)
+	first=$(id_of "$node")
 	kv-cluster down "$node" --pause
 	run ! kv-cluster repair -t 4 "$node"
 	kv-cluster up "$node"
+	is_erased() { before=$(id_of "$node") && [ "$before" != "$first" ]; }
+	eventually is_erased
 	is_voter() { ! kv-cluster status | grep learner; }
 	eventually is_voter
-	before=$(id_of "$node")
 	kv-cluster repair "$node"
 	[ "$(id_of "$node")" != "$before" ]
 }
