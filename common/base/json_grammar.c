@@ -125,7 +125,7 @@ static const char *skip_escape(const char *at, const char *end,
 		return json_syntax_error(
 			strict, at,
 			"four hexadecimal digits must follow '\\u'");
-	if (!has_limits(strict))
+	if (strict == NULL || strict->syntax_only)
 		return at + 6;
 	if (unit == 0 && !strict->allows_nul)
 		return fail(strict, JSON_BAD_TEXT, at,
@@ -150,7 +150,7 @@ static const char *skip_unescaped(const char *at, const char *end,
 			"a control character in a string must be escaped");
 	if (after != NULL)
 		return after;
-	if (!has_limits(strict))
+	if (strict == NULL || strict->syntax_only)
 		return json_syntax_error(strict, at, "invalid UTF-8");
 	return fail(strict, JSON_BAD_TEXT, at,
 		    "contains invalid UTF-8: " AS_BASE64);

@@ -69,7 +69,7 @@ static int refuse_packed(const struct text_input *t, struct slice s)
 			"%s is an RDB file: start redis-server on it, and "
 			"use 'kv-set --bulk --from-redis ADDRESS'",
 			t->name);
-	if (t->declared == NULL && s.len >= 4 &&
+	if (t->declared == NULL && s.data != NULL && s.len >= 4 &&
 	    (s.data[0] == 0) != (s.data[1] == 0) &&
 	    (s.data[0] == 0) == (s.data[2] == 0) &&
 	    (s.data[1] == 0) == (s.data[3] == 0))

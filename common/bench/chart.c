@@ -25,7 +25,7 @@
  * colour-blind readers. */
 static const char definitions[] =
 	"set encoding utf8\n"
-"set micro\n"
+	"set micro\n"
 	"set logscale xy\n"
 	"set grid linetype 1 linecolor '#dddddd'\n"
 	"set tics scale 0\n"

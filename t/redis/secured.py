@@ -19,8 +19,8 @@ HAPROXY = shutil.which('haproxy', path=os.environ['PATH'] + ':/usr/sbin')
 def server_options(directory):
     """Writes ca.pem, a certificate, and a users file that accepts TOKEN."""
     for arguments in ['ca'], ['server', 'ca', 'IP:127.0.0.1']:
-        subprocess.run([TESTS / 'bats/support/certificate', *arguments], cwd=directory,
-                       check=True)
+        subprocess.run([TESTS / 'bats/support/certificate', *arguments],
+                       cwd=directory, check=True)
     hashed = subprocess.check_output(['kv-serve', '--hash-token'], text=True,
                                      input=TOKEN).strip()
     pathlib.Path(directory, 'users').write_text(f'app {hashed} rw: script\n')

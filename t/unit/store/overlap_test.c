@@ -340,5 +340,4 @@ TEST_MAIN(T(flushes_take_effect_in_the_order_of_the_log),
 	  T(a_later_sync_does_not_hide_the_loss_of_earlier_pages),
 	  T(a_write_without_space_ends_the_file_if_others_follow),
 	  T(a_store_that_fails_rolls_back_only_what_has_no_flush),
-	  T(some_flushes_have_to_wait),
-	  T(a_node_overlaps_its_flushes))
+	  T(some_flushes_have_to_wait), T(a_node_overlaps_its_flushes))
