@@ -144,9 +144,7 @@ void txn_do_stats(struct txn *t, struct txn_stats *stats)
 
 uint64_t txn_do_now(struct txn *t)
 {
-	const struct store *s = txn_of(t)->s;
-
-	return store_now(s) + s->clock_doubt_ms;
+	return store_ttl_start(txn_of(t)->s);
 }
 
 static uint64_t do_expired_to(struct txn *t)
@@ -156,9 +154,7 @@ static uint64_t do_expired_to(struct txn *t)
 
 bool txn_do_has_chunks(struct txn *t, size_t n)
 {
-	struct store *s = txn_of(t)->s;
-
-	return !s->ident.registers && store_admits_chunks(s, t->writes.n + n);
+	return store_admits_chunks(txn_of(t)->s, t->writes.n + n);
 }
 
 bool txn_do_prefix_tombstone(struct txn *t, struct slice prefix, uint64_t keys,

@@ -19,6 +19,11 @@ uint64_t store_now(const struct store *s)
 	       s->clock_doubt_ms;
 }
 
+uint64_t store_ttl_start(const struct store *s)
+{
+	return store_now(s) + s->clock_doubt_ms;
+}
+
 uint64_t store_txn_now(const struct store *s)
 {
 	uint64_t *ms = s->commit.txn_ms;
@@ -26,8 +31,7 @@ uint64_t store_txn_now(const struct store *s)
 	if (ms == NULL)
 		return store_now(s);
 	if (*ms == 0)
-		*ms = store_now(s) +
-		      s->clock_doubt_ms; /* as txn_now() has it */
+		*ms = store_ttl_start(s); /* as txn_now() has it */
 	return *ms - s->clock_doubt_ms;
 }
 

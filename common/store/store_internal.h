@@ -221,6 +221,8 @@ static inline uint64_t log_position(uint64_t number, uint64_t offset)
 
 /* Wall clock; in a snapshot it stands still. */
 uint64_t store_now(const struct store *s);
+/* When a TTL starts: later than that, under store_log_doubt_clock(). */
+uint64_t store_ttl_start(const struct store *s);
 
 /* The same, but not before the expiry floor. */
 uint64_t store_expiry_clock(const struct store *s);

@@ -11,9 +11,9 @@
  * column, for it is to return them, too. To the file `queries` goes what
  * LuceneBench.java asks.
  */
-#include "search_bench.h"
-
 #include "search/text/words.h"
+
+#include "search_bench.h"
 
 #include <unistd.h>
 

@@ -16,9 +16,9 @@
 #ifndef PROTO_JSON_H
 #define PROTO_JSON_H
 
+#include "base/algo/json_grammar.h"
 #include "base/arena.h" /* of one parse; the next one empties it */
 #include "base/buf.h"
-#include "base/json_grammar.h"
 #include "txn/request.h"
 
 /* Limits of one line, besides KV_KEY_MAX and KV_VALUE_MAX. */

@@ -4,9 +4,9 @@
 #ifndef PROTO_JSON_TEXT_H
 #define PROTO_JSON_TEXT_H
 
+#include "base/algo/json_grammar.h"
 #include "base/buf.h"
 #include "base/bytes.h"
-#include "base/json_grammar.h"
 
 /* Room for a name that a sentence shows, its end included. */
 #define JSON_SHOWN_MAX 49

@@ -5,7 +5,7 @@
 #ifndef SEARCH_JSON_SCAN_H
 #define SEARCH_JSON_SCAN_H
 
-#include "base/json_grammar.h"
+#include "base/algo/json_grammar.h"
 
 #include <stdint.h>
 

@@ -275,6 +275,8 @@ bool store_admits_chunks(struct store *s, size_t n)
 	const struct memory_budget *m = s->options.memory;
 	size_t bytes = n * entry_bytes(slice_of(NULL, CHUNK_KEY_BYTES));
 
+	if (s->ident.registers)
+		return false;
 	return m == NULL ||
 	       (keydir_memory_used(&s->keys) + bytes + KV_KEY_MAX <=
 			memory_data_max(m) &&

@@ -1,7 +1,7 @@
 /*
  * json_grammar.c - see json_grammar.h.
  */
-#include "base/json_grammar.h"
+#include "base/algo/json_grammar.h"
 
 #include "base/bytes.h"
 

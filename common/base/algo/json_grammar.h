@@ -6,8 +6,8 @@
  * needs: it accepts NaN, Infinity, leading zeros and any byte in a string.
  * Otherwise it accepts RFC 8259, and says in `strict` what was wrong.
  */
-#ifndef BASE_JSON_GRAMMAR_H
-#define BASE_JSON_GRAMMAR_H
+#ifndef BASE_ALGO_JSON_GRAMMAR_H
+#define BASE_ALGO_JSON_GRAMMAR_H
 
 #include "base/algo/byte_scan.h"
 #include "base/slice.h"
