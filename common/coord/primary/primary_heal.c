@@ -555,7 +555,7 @@ void primary_ask_repair(struct primary *p)
 	const struct members *members = primary_peers(p);
 	struct frame frame = {
 		.kind = FRAME_REPAIR,
-		.repair = {p->state.id, p->state.dir_id},
+		.repair = {.node = p->state.id, .dir_id = p->state.dir_id},
 	};
 
 	if (p->phase == PRIMARY_DEAD || p->now < p->heal.asked_ms + ASK_MS)

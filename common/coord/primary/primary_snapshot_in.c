@@ -105,8 +105,9 @@ void primary_fetch_begin(struct primary *p, uint64_t source)
 static void ask_for_erasure(struct primary *p, uint64_t source)
 {
 	const struct handshake *met = primary_handshake_of(p, source);
-	struct frame frame = {.kind = FRAME_CRAMPED,
-			      .repair = {p->state.id, p->state.dir_id}};
+	struct frame frame = {
+		.kind = FRAME_CRAMPED,
+		.repair = {.node = p->state.id, .dir_id = p->state.dir_id}};
 
 	if (p->options.masterless || p->store == NULL ||
 	    store_appended(p->store) == 0 || met == NULL ||

@@ -24,9 +24,9 @@ static void writes_are_compared_by_their_numbers(void)
 
 static void a_member_of_the_survivor_was_not_left_out(void)
 {
-	const struct cluster_identity node = {.node = "n2",
-					      .last_write = {1, 10}};
-	struct cluster_identity other = {.survivor = {1, 9}};
+	const struct cluster_identity node = {
+		.node = "n2", .last_write = {.term = 1, .index = 10}};
+	struct cluster_identity other = {.survivor = {.term = 1, .index = 9}};
 
 	CHECK(identity_has_newer_writes(&node, &other));
 	other.members = (struct members){.n = 1, .list = {{.name = "n2"}}};
