@@ -314,6 +314,8 @@ bool raft_transferring(const struct raft *r);
 
 /* Leads no more, for it cannot just now; it may be elected again. */
 void raft_yield(struct raft *r, uint64_t now_ms);
+/* After that: lets the others campaign first, even if they split a vote. */
+void raft_stand_aside(struct raft *r);
 
 /* Leads no more (the disk fails); nor votes, nor campaigns, nor says anything
  * from now on, and asks for nothing to be saved or stored. It still learns who

@@ -48,6 +48,12 @@ void raft_saved(struct raft *r, uint64_t took_ms)
 	r->election_ms += 3 * took_ms;
 }
 
+void raft_stand_aside(struct raft *r)
+{
+	assert(r->role == RAFT_FOLLOWER);
+	r->election_ms += 3 * (uint64_t)r->options.election_ms;
+}
+
 /* A leader that was heard so lately that nobody's patience can have ended. */
 bool leader_is_live(const struct raft *r)
 {

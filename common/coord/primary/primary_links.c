@@ -128,6 +128,7 @@ void primary_mind_links(struct primary *p)
 			p, "stepping down as leader: its data does not reach a "
 			   "majority: a link is down or loses large packets");
 		primary_fall_silent(p);
+		raft_stand_aside(p->core.raft);
 		primary_pump(p);
 	}
 }

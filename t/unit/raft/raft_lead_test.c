@@ -380,6 +380,24 @@ static void a_failing_disk_ends_its_leading(void)
 	net_free(net);
 }
 
+static void a_leader_that_stands_aside_campaigns_after_two_elections(void)
+{
+	struct net *net = hand_new(3, 1, 0, 0, "1");
+	struct raft_message m;
+
+	hand_elect(net);
+	raft_yield(one(net)->raft, net->now);
+	raft_stand_aside(one(net)->raft);
+	net_drain(net, one(net));
+	while (hand_take(net, 2, &m))
+		continue;
+	CHECK(raft_deadline(one(net)->raft) >=
+	      net->now + (4 * (uint64_t)NET_ELECTION_MS));
+	tick(net);
+	CHECK(hand_take(net, 2, &m));
+	net_free(net);
+}
+
 /* Node 2 has entry 2 of term 1, and knows that it is committed: node 1 leads
  * without it. */
 static void a_leader_learns_that_it_lacks_what_is_committed(void)
@@ -429,4 +447,5 @@ TEST_MAIN(T(a_learner_is_sent_only_what_is_committed),
 	  T(a_message_has_no_more_terms_than_fit),
 	  T(a_message_has_no_more_memberships_than_fit),
 	  T(who_needs_what_is_gone_is_offered_a_snapshot),
+	  T(a_leader_that_stands_aside_campaigns_after_two_elections),
 	  T(a_stranger_has_no_say), T(a_failing_disk_ends_its_leading))
