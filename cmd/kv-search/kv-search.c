@@ -152,7 +152,11 @@ static int run(struct search_command *job)
 		s->mark = HIT_MARK;
 		s->unmark = HIT_UNMARK;
 	}
-	r = search(job, db, &total);
+	/* Counting all matches would rule out an early stop. */
+	r = search(job, db,
+		   job->count || (s->offset != 0 && isatty(STDERR_FILENO))
+			   ? &total
+			   : NULL);
 	if (r == 0)
 		table_print_header(&job->table);
 	client_on_progress(db, NULL, NULL);

@@ -137,21 +137,22 @@ static void append_compact(struct buf *out, struct slice json)
 static void collect_members(struct table *t, struct slice value)
 {
 	struct table_column *c, *end = t->columns + t->ncolumns;
-	struct json_values v;
+	struct json_values *v = &t->json;
 
 	for (c = t->columns; c < end; c++)
 		c->json.len = c->first.len = c->count = 0;
-	for (json_values_open(&v, value); json_values_next(&v);) {
-		const char *at = v.text.data;
+	for (json_values_open(v, value); json_values_next(v);) {
+		const char *at = v->text.data;
 
 		for (c = t->columns; c < end; c++) {
 			/* Elements have the path of their array. */
-			if (c->hash != v.path || (c->count != 0 && at < c->end))
+			if (c->hash != v->path ||
+			    (c->count != 0 && at < c->end))
 				continue;
 			c->seen = true;
-			c->end = json_is_container(v.text)
-					 ? json_skip_value(at, v.end, NULL)
-					 : at + v.text.len;
+			c->end = json_is_container(v->text)
+					 ? json_skip_value(at, v->end, NULL)
+					 : at + v->text.len;
 			if (c->count++ == 0) {
 				c->first = slice_of(at, (size_t)(c->end - at));
 				continue;
@@ -211,9 +212,15 @@ static void put_member(struct table *t, const struct table_column *c)
 		append_member(&t->text, c);
 		put_cell(t, buf_slice(&t->text), false);
 	} else if (json.data[0] == '"') {
-		members_unescape(&t->text,
-				 slice_of(json.data + 1, json.len - 2));
-		put_cell(t, buf_slice(&t->text), false);
+		const char *end = json.data + json.len - 1;
+		struct slice text = slice_of(json.data + 1, json.len - 2);
+
+		if (byte_scan(text.data, end, json_is_quote_or_backslash) !=
+		    end) {
+			members_unescape(&t->text, text);
+			text = buf_slice(&t->text);
+		}
+		put_cell(t, text, false);
 	} else {
 		put_cell(t, json,
 			 format != RECORD_LINES &&

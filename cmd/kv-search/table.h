@@ -6,6 +6,7 @@
 #define KV_SEARCH_TABLE_H
 
 #include "hits.h"
+#include "search/text/json_values.h"
 #include "txn/where.h"
 
 /* The column that holds the key. */
@@ -38,6 +39,7 @@ struct table {
 	size_t ncells; /* in the current row */
 	int failed;
 	struct buf text;
+	struct json_values json;
 };
 
 /* Adds paths that are separated by commas; the list must outlive the table. */

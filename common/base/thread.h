@@ -5,6 +5,7 @@
 #define BASE_THREAD_H
 
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -45,6 +46,16 @@ static inline int thread_start(pthread_t *thread, void *(*run)(void *arg),
 	r = thread_create(thread, run, arg);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return r;
+}
+
+/* How many processors this process may use. */
+static inline unsigned thread_processors(void)
+{
+	cpu_set_t set;
+
+	return sched_getaffinity(0, sizeof(set), &set) == 0
+		       ? (unsigned)CPU_COUNT(&set)
+		       : 1;
 }
 
 /* The pause of a thread that polls. True: `quit` was posted. */

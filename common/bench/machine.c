@@ -3,9 +3,10 @@
  */
 #include "bench/machine.h"
 
+#include "base/thread.h"
+
 #include <bsd/string.h>
 #include <limits.h>
-#include <sched.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,12 +35,9 @@ static void read_cpu(char *to, size_t size)
 void machine_read(struct machine *m)
 {
 	struct utsname u;
-	cpu_set_t set;
 
-	*m = (struct machine){.cpus = 1};
+	*m = (struct machine){.cpus = thread_processors()};
 	read_cpu(m->cpu, sizeof(m->cpu));
-	if (sched_getaffinity(0, sizeof(set), &set) == 0)
-		m->cpus = (unsigned)CPU_COUNT(&set);
 	if (uname(&u) == 0)
 		snprintf(m->kernel, sizeof(m->kernel), "%.40s %.60s %.20s",
 			 u.sysname, u.release, u.machine);

@@ -73,16 +73,17 @@ void record_escape(struct buf *out, struct slice s)
 	while (at < s.len) {
 		size_t n;
 
-		if (p[at] >= ' ' && p[at] <= '~' && p[at] != '\\')
-			n = (size_t)(byte_scan(s.data + at, s.data + s.len,
-					       is_not_plain) -
-				     s.data) -
-			    at;
-		else
-			n = text_sequence(p + at, s.len - at);
-		at += n;
-		if (n != 0)
+		at = (size_t)(byte_scan(s.data + at, s.data + s.len,
+					is_not_plain) -
+			      s.data);
+		if (at == s.len)
+			break;
+		n = text_sequence(p + at, s.len - at);
+		if (n != 0) {
+			for (; n != 0; n = text_sequence(p + at, s.len - at))
+				at += n;
 			continue;
+		}
 		buf_append(out, p + kept, at - kept);
 		escape_byte(out, p[at]);
 		kept = ++at;

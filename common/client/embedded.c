@@ -4,28 +4,44 @@
  */
 #include "client/transport.h"
 
+#include "base/arena.h"
 #include "base/err.h"
+#include "base/thread.h"
 #include "exec/exec.h"
 #include "ops/ops.h"
 #include "store/follow.h"
-#include "store/store.h"
+#include "store/secondary.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <stdlib.h>
 
 /* Bytes of one page of a scan: large enough to forget the cost of a call. */
-#define PAGE_BYTES (1u << 20)
+#define PAGE_BYTES (1u << 18)
+/* A page of keys has many more items, and those should stay in the cache. */
+#define KEY_PAGE_BYTES (1u << 16)
 
 /* One write in so many that asks for it meets a failing sync. */
 #define UNRELIABLE_ONE_IN 100
+
+/* The next page of a scan, which a thread reads while the caller is busy with
+ * the last. The store is that thread's until await_page(). */
+struct next_page {
+	struct request *request; /* NULL: there is none */
+	pthread_t thread;
+	bool is_running;
+	bool is_ready;
+	struct reply reply;
+	struct arena memory[2]; /* of the last page, and of this one */
+};
 
 struct embedded {
 	struct transport transport;
 	struct store *store;
 	struct secondary *index;
 	void (*free_index)(struct secondary *index);
-	bool wrote;
+	bool read_only, wrote;
+	struct next_page next;
 };
 
 static int run_request(struct embedded *e, const struct request *req,
@@ -57,17 +73,88 @@ static int run_request(struct embedded *e, const struct request *req,
 	return r;
 }
 
+static void *read_page(void *arg)
+{
+	struct embedded *e = arg;
+	struct next_page *next = &e->next;
+	struct reply reply;
+
+	arena_empty(&next->memory[1]);
+	next->is_ready = run_request(e, next->request, &reply) == 0 &&
+			 reply.code == 0 &&
+			 reply_clone(&next->reply, &reply, &next->memory[1]);
+	return NULL;
+}
+
+static struct embedded *await_page(struct transport *t)
+{
+	struct embedded *e = (struct embedded *)t;
+
+	if (e->next.is_running)
+		pthread_join(e->next.thread, NULL);
+	e->next.is_running = false;
+	return e;
+}
+
+/* The cursor names the page, because only a scan that continues reads ahead. */
+static bool take_page(struct next_page *next, const struct request *req,
+		      struct reply *reply)
+{
+	bool is_wanted = next->is_ready && req->reads_ahead &&
+			 slice_eq(req->cursor, next->request->cursor);
+	struct arena last = next->memory[0];
+
+	request_free(next->request);
+	next->request = NULL;
+	next->is_ready = false;
+	if (is_wanted) {
+		*reply = next->reply;
+		next->memory[0] = next->memory[1];
+		next->memory[1] = last;
+	}
+	return is_wanted;
+}
+
+/* `is_kept`: the reply no longer borrows from the store. */
+static void read_ahead(struct embedded *e, struct request req,
+		       struct reply *reply, bool is_kept)
+{
+	struct next_page *next = &e->next;
+	struct reply kept;
+	size_t size;
+
+	if (!req.reads_ahead || !e->read_only || req.range.keys_only ||
+	    reply->code != 0 || reply->cursor.len == 0 ||
+	    reply_size(reply) > 2 * (size_t)PAGE_BYTES ||
+	    thread_processors() == 1)
+		return;
+	if (!is_kept) {
+		arena_empty(&next->memory[0]);
+		if (!reply_clone(&kept, reply, &next->memory[0]))
+			return;
+		*reply = kept;
+	}
+	req.cursor = reply->cursor;
+	next->request = request_clone(&req, &size);
+	next->is_running = next->request != NULL &&
+			   thread_start(&next->thread, read_page, e) == 0;
+}
+
 static int embedded_ask(struct transport *t, const struct request *req,
 			uint64_t deadline_ms, struct reply *reply)
 {
-	struct embedded *e = (struct embedded *)t;
+	struct embedded *e = await_page(t);
 	struct request paged = *req;
+	bool is_kept = take_page(&e->next, req, reply);
 	int r;
 
 	(void)deadline_ms; /* nothing here waits for anybody else */
 	if (req->op == OP_SCAN)
-		paged.reply_max = PAGE_BYTES;
-	r = run_request(e, &paged, reply);
+		paged.reply_max =
+			req->range.keys_only ? KEY_PAGE_BYTES : PAGE_BYTES;
+	r = is_kept ? 0 : run_request(e, &paged, reply);
+	if (r == 0)
+		read_ahead(e, paged, reply, is_kept);
 	if (r != KV_EFULL && reply->code != KV_EFULL)
 		return r;
 	/* There may be garbage. What was refused has changed nothing. */
@@ -78,7 +165,7 @@ static int embedded_ask(struct transport *t, const struct request *req,
 static void embedded_attach(struct transport *t, struct secondary *index,
 			    void (*free_index)(struct secondary *index))
 {
-	struct embedded *e = (struct embedded *)t;
+	struct embedded *e = await_page(t);
 
 	e->index = index;
 	e->free_index = free_index;
@@ -88,8 +175,11 @@ static void embedded_attach(struct transport *t, struct secondary *index,
 
 static void embedded_close(struct transport *t)
 {
-	struct embedded *e = (struct embedded *)t;
+	struct embedded *e = await_page(t);
 
+	request_free(e->next.request);
+	arena_release(&e->next.memory[0]);
+	arena_release(&e->next.memory[1]);
 	/* Every write was synced when it was answered, so neither failure can
 	 * lose one; upkeep that failed is tried again by the next owner. */
 	if (e->wrote)
@@ -121,6 +211,7 @@ int embedded_open(struct transport **out, const char *dir,
 	if (e == NULL)
 		return err_sys(ENOMEM, "cannot open '%s'", dir);
 	e->transport.ops = &ops;
+	e->read_only = options->read_only;
 	r = store_open(&e->store, dir, &so);
 	if (r != 0) {
 		free(e);
@@ -150,7 +241,7 @@ int embedded_follow(struct transport *t, const struct request *req,
 		    int (*fn)(void *arg, const struct reply *change, bool last),
 		    void *arg)
 {
-	struct store *store = ((struct embedded *)t)->store;
+	struct store *store = await_page(t)->store;
 	struct subscriber s = {.fn = fn, .arg = arg};
 	struct follow_step step = {
 		.max = PAGE_BYTES,
@@ -177,9 +268,15 @@ int embedded_follow(struct transport *t, const struct request *req,
 	return s.result != 0 ? s.result : r;
 }
 
+bool embedded_is_large(struct transport *t)
+{
+	return transport_is_embedded(t) && await_page(t)->read_only &&
+	       store_is_large(embedded_store(t));
+}
+
 struct store *embedded_store(struct transport *t)
 {
-	return ((struct embedded *)t)->store;
+	return await_page(t)->store;
 }
 
 int embedded_find_server(const char *dir, char **address)

@@ -6,19 +6,21 @@
 #include "base/algo/prefetch.h"
 #include "base/err.h"
 #include "client/client.h"
+#include "client/search_walk.h"
 #include "client/transport.h"
 #include "proto/json/json.h"
 #include "txn/query.h"
 #include "txn/vector.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 /* "No limit" as a number that JSON can carry. */
 #define NO_LIMIT (UINT64_C(1) << 53)
 
 /* A store in this process leaves the values where they are, all over its log.
  */
-#define HITS_AHEAD 4u
+#define HITS_AHEAD 32u
 
 static void report_progress(void *arg, uint64_t done, uint64_t total)
 {
@@ -97,9 +99,11 @@ static int tell_all(const struct reply *reply, kv_hit_fn *fn, void *arg)
 	for (size_t i = 0; r == 0 && i < reply->nhits; i++) {
 		const struct search_hit *hit = &reply->hits[i];
 
-		if (i + HITS_AHEAD < reply->nhits &&
-		    hit[HITS_AHEAD].text != NULL)
-			slice_prefetch(hit[HITS_AHEAD].text->value);
+		for (size_t j = i; i % HITS_AHEAD == 0 &&
+				   j < MIN(i + HITS_AHEAD, reply->nhits);
+		     j++)
+			if (reply->hits[j].text != NULL)
+				slice_prefetch(reply->hits[j].text->value);
 		if ((hit->text != NULL && hit->text->damaged) ||
 		    search_text_has_changed(hit->text))
 			damaged = hit;
@@ -149,10 +153,8 @@ static int ask(kv *db, const struct search_query *query, struct reply *reply)
 					    ? OP_SEARCH_FULL_TEXT
 					    : OP_SEARCH_EMBEDDING,
 			      .search = query};
-	int r = search_check_query(query);
+	int r = attach(client_transport(db));
 
-	if (r == 0)
-		r = attach(client_transport(db));
 	if (r != 0)
 		return r;
 	r = client_ask(db, &req, reply);
@@ -196,14 +198,79 @@ static int choose_similarity(struct search_query *q, const struct kv_search *s)
 	return client_check_key(q->like);
 }
 
+static int search(kv *db, struct search_query *q,
+		  const struct client_search *what, kv_hit_fn *fn, void *arg,
+		  uint64_t *total)
+{
+	char why[ERR_TEXT_MAX];
+	struct reply reply;
+	int r = ask(db, q, &reply);
+
+	if (r == KV_EDAMAGED) { /* the caller gets the other hits first */
+		snprintf(why, sizeof(why), "%s", err_text());
+		q->skip_damaged = true;
+		r = ask(db, q, &reply) == 0 ? 0 : err_set(r, "%s", why);
+	}
+	if (r != 0)
+		return r;
+	if (total != NULL)
+		*total = reply.count;
+	if (what->on_group != NULL || what->on_sum != NULL)
+		r = tell_groups(&reply, what, arg);
+	else if (fn != NULL && (r = preview(&reply, what, arg)) == 0)
+		r = tell_all(&reply, fn, arg);
+	return r == 0 && q->skip_damaged ? err_set(KV_EDAMAGED, "%s", why) : r;
+}
+
+struct remainder {
+	struct owed_hits owed;
+	kv_hit_fn *fn;
+	void *arg;
+};
+
+static int tell_if_owed(void *arg, const struct kv_hit *hit)
+{
+	struct remainder *rest = arg;
+	struct owed_hits *owed = &rest->owed;
+
+	if (owed->wanted == 0 || slice_cmp(slice_of(hit->key, hit->key_len),
+					   buf_slice(&owed->after)) <= 0)
+		return 0;
+	if (owed->skipped != 0) {
+		owed->skipped--;
+		return 0;
+	}
+	owed->wanted--;
+	return rest->fn(rest->arg, hit);
+}
+
+/* Continues by key, as keys that expire meanwhile would shift an offset. */
+static int walk_and_search(kv *db, struct search_query *q,
+			   const struct client_search *what, kv_hit_fn *fn,
+			   void *arg)
+{
+	struct remainder rest = {
+		{.skipped = q->offset, .wanted = q->limit}, fn, arg};
+	int r = search_walk(db, q, what->preview, fn, arg, &rest.owed);
+
+	if (r == 0 && rest.owed.wanted != 0 && rest.owed.after.len == 0) {
+		r = search(db, q, what, fn, arg, NULL);
+	} else if (r == 0 && rest.owed.wanted != 0) {
+		q->limit += MIN(q->offset, NO_LIMIT);
+		q->offset = 0;
+		r = search(db, q, &(struct client_search){0}, tell_if_owed,
+			   &rest, NULL);
+	}
+	buf_release(&rest.owed.after);
+	return r;
+}
+
 int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		  void *arg, uint64_t *total)
 {
 	const struct kv_search *s = what->options;
 	struct search_query q = query_of(s, what->text.data, what->text.len);
 	struct slice where[SEARCH_WHERE_MAX];
-	char why[ERR_TEXT_MAX];
-	struct reply reply;
 	int r = what->similar ? choose_similarity(&q, s) : 0;
 
 	q.where = where;
@@ -219,21 +286,12 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 	if (r == 0)
 		r = take_filters(&q, what);
 	if (r == 0)
-		r = ask(db, &q, &reply);
-	if (r == KV_EDAMAGED) { /* the caller gets the other hits first */
-		snprintf(why, sizeof(why), "%s", err_text());
-		q.skip_damaged = true;
-		r = ask(db, &q, &reply) == 0 ? 0 : err_set(r, "%s", why);
-	}
+		r = search_check_query(&q);
 	if (r != 0)
 		return r;
-	if (total != NULL)
-		*total = reply.count;
-	if (what->on_group != NULL || what->on_sum != NULL)
-		r = tell_groups(&reply, what, arg);
-	else if (fn != NULL && (r = preview(&reply, what, arg)) == 0)
-		r = tell_all(&reply, fn, arg);
-	return r == 0 && q.skip_damaged ? err_set(KV_EDAMAGED, "%s", why) : r;
+	return fn != NULL && total == NULL
+		       ? walk_and_search(db, &q, what, fn, arg)
+		       : search(db, &q, what, fn, arg, total);
 }
 
 int kv_search_full_text(kv *db, const void *query, size_t query_len,

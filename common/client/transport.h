@@ -104,6 +104,10 @@ int embedded_follow(struct transport *t, const struct request *req,
 		    int (*fn)(void *arg, const struct reply *change, bool last),
 		    void *arg);
 
+/* Whether it is such a store, is open for reading, and has a log that takes
+ * milliseconds to read. */
+bool embedded_is_large(struct transport *t);
+
 /* Its store. */
 struct store *embedded_store(struct transport *t);
 

@@ -13,6 +13,8 @@
 #define NARROW_KEYS 128u
 #define NARROW_KEYS_MAX 4096u
 
+#define COPIED_MAX 1024u
+
 struct bringing {
 	struct store *s;
 	int result;
@@ -35,7 +37,7 @@ static enum reach bring_for_search(struct bringing *b,
 	if (!liveness_narrow(b->s, prefix, NARROW_KEYS) &&
 	    !liveness_restore(b->s) &&
 	    !liveness_narrow(b->s, prefix, NARROW_KEYS_MAX) &&
-	    !liveness_rebuild(b->s))
+	    (b->s->duties.writes || !liveness_rebuild(b->s)))
 		return REACH_ALL;
 	bring_named(b, query->like);
 	if (query->near.len != 0 || query->like.len != 0)
@@ -103,10 +105,18 @@ static void do_next(struct txn *t)
 	demand_scan_next(txn_of(t)->s, &t->cursor);
 }
 
+/* Items lie all over the log, so whoever came back to a small one at the end of
+ * the page would miss the cache again. */
 static void do_item(struct txn *t, struct item *item)
 {
-	txn_read_item(txn_of(t), t->cursor.key, demand_scan_here(txn_of(t)->s),
-		      item);
+	struct store *s = txn_of(t)->s;
+
+	if (!demand_scan_key(s, item))
+		txn_read_item(txn_of(t), t->cursor.key, demand_scan_here(s),
+			      item);
+	item->key = txn_copy(t, item->key);
+	if (item->value.len != 0 && item->value.len <= COPIED_MAX)
+		item->value = txn_copy(t, item->value);
 }
 
 static void do_close(struct txn *t)

@@ -198,7 +198,8 @@ static void execute(struct store *s, const struct request *req,
 
 	*reply = (struct reply){.op = req->op};
 	store_forget_reply(s);
-	r = streams ? demand_scan_prepare(s, req->op == OP_SCAN)
+	r = streams ? demand_scan_prepare(s, req->op == OP_SCAN &&
+						     !req->range.keys_only)
 		    : prepare(s, req);
 	store_begin_txn(s, &x.txn, streams ? &stream_txn_ops : &store_txn_ops);
 	x.s = s;

@@ -37,7 +37,8 @@ struct search_job {
 	enum job_state state;
 	bool due;	/* its request may run, to report progress */
 	bool abandoned; /* by its request, while it runs */
-	bool retried;	/* see may_have_healed() */
+	bool only_filters;
+	bool retried; /* see may_have_healed() */
 	_Atomic bool cancelled;
 
 	/* From JOB_BEGUN on. */
@@ -252,19 +253,36 @@ void search_queue_free(struct search_queue *q)
 	free(q);
 }
 
+/* The first waiting job that lags, or that does not; or NULL. */
+static struct search_job *first_waiting(const struct search_queue *q, bool lags)
+{
+	bool is_ruled_out[2] = {false, false};
+	struct search_job *job;
+
+	TAILQ_FOREACH (job, &q->waiting, next) {
+		if (is_ruled_out[job->only_filters])
+			continue;
+		if (store_search_lags(q->store, job->only_filters) == lags)
+			break;
+		is_ruled_out[job->only_filters] = true;
+	}
+	return job;
+}
+
 bool search_queue_lags(const struct search_queue *q)
 {
-	return !TAILQ_EMPTY(&q->waiting) && store_search_lags(q->store);
+	return first_waiting(q, true) != NULL;
 }
 
 bool search_queue_admit(struct search_queue *q)
 {
-	if (TAILQ_EMPTY(&q->waiting) || q->slots == SEARCH_SLOTS ||
-	    search_queue_lags(q))
-		return false;
-	while (!TAILQ_EMPTY(&q->waiting) && q->slots < SEARCH_SLOTS)
-		move(TAILQ_FIRST(&q->waiting), JOB_CALLED);
-	return true;
+	unsigned before = q->slots;
+	struct search_job *job;
+
+	while (q->slots < SEARCH_SLOTS &&
+	       (job = first_waiting(q, false)) != NULL)
+		move(job, JOB_CALLED);
+	return q->slots != before;
 }
 
 void search_queue_tick(struct search_queue *q, uint64_t indexed)
@@ -373,11 +391,11 @@ static bool may_begin(const struct search_job *job)
 	const struct search_queue *q = job->queue;
 	bool is_next =
 		job->state == JOB_IDLE ||
-		(job->state == JOB_WAITS && job == TAILQ_FIRST(&q->waiting));
+		(job->state == JOB_WAITS && job == first_waiting(q, false));
 
 	return (job->state == JOB_CALLED ||
 		(is_next && q->slots < SEARCH_SLOTS)) &&
-	       !store_search_lags(q->store);
+	       !store_search_lags(q->store, job->only_filters);
 }
 
 /* Sequence numbers are reused after a rollback, so a dependency on one would no
@@ -434,6 +452,7 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 	job = job_of(x);
 	if (job == NULL)
 		return txn_no_memory();
+	job->only_filters = search_only_filters(query);
 	if (job->state == JOB_DONE &&
 	    (is_outdated(job, query) || may_have_healed(job) ||
 	     has_new_damage(job, query))) {
@@ -466,7 +485,7 @@ void search_await_index(struct store_txn *x, bool filters)
 
 	if (filters && index != NULL)
 		index->ops->expect_filter(index);
-	if (q != NULL && !q->closed && store_search_lags(x->s) &&
+	if (q != NULL && !q->closed && store_search_lags(x->s, false) &&
 	    job_of(x) != NULL) {
 		move(p->search, JOB_WAITS);
 		(void)pause_for_job(x);
@@ -492,7 +511,7 @@ int txn_do_search(struct txn *t, const struct search_query *query,
 			"search before or after the transaction");
 	if (store_searches(x->s) != NULL && t->progress != NULL &&
 	    !t->indivisible) {
-		if (search_filters(query))
+		if (search_filters(query) && !search_only_filters(query))
 			index->ops->expect_filter(index);
 		return search_paused(x, query, result);
 	}

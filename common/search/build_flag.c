@@ -7,8 +7,9 @@
  * stopped loses its lease. This only saves work: two that build at once, or an
  * older release, get the same answers.
  *
- * An index without JSON values is of no use to a filter. So a builder that
- * includes them raises a second flag, and filters look only at that one.
+ * A search for words that also filters needs all members. So a builder that
+ * includes them raises a second flag, and such searches look only at that one.
+ * A search that only filters never waits.
  */
 #include "base/clock.h"
 #include "fs/flags.h"
@@ -45,13 +46,13 @@ void build_flag_renew(const struct engine *e)
 	if (!e->has_build_flag)
 		return;
 	move_flag(fs_flags(e->setup.home.fs), flag_now(false));
-	if (catalog_wants_values(&e->catalog))
+	if ((catalog_wants(&e->catalog) & INDEX_MEMBERS) == INDEX_MEMBERS)
 		move_flag(fs_flags(e->setup.home.fs), flag_now(true));
 }
 
 static bool waits(const struct engine *e, const struct search_query *q)
 {
-	return e->wait_until_ms != NULL &&
+	return e->wait_until_ms != NULL && !search_only_filters(q) &&
 	       clock_monotonic_ms() < *e->wait_until_ms &&
 	       build_flag_is_up(e, search_filters(q));
 }

@@ -76,7 +76,9 @@ static void insert(struct catalog *c, struct part *p)
 		c->parts[i] = c->parts[i - 1];
 	c->parts[i] = p;
 	c->next_order = MAX(c->next_order, p->order + 1);
-	c->needs_values |= (p->flags & PART_HAS_VALUES) != 0;
+	c->wants |= ~p->flags &
+		    (p->flags & PART_HAS_JSON ? INDEX_WORDS | INDEX_MEMBERS
+					      : INDEX_WORDS);
 	p->refs++;
 }
 
@@ -136,11 +138,20 @@ void catalog_prune(struct catalog *c)
 {
 	for (unsigned i = c->n; i-- > 0;)
 		if (part_is_damaged(c->parts[i]) ||
-		    (catalog_wants_values(c) &&
-		     c->parts[i]->flags & PART_LACKS_VALUES) ||
+		    (c->parts[i]->flags & catalog_wants(c)) != 0 ||
 		    (!c->parts[i]->merging &&
 		     catalog_holding(c, c->parts[i]) == 0))
 			remove_at(c, i);
+}
+
+void catalog_want(struct catalog *c, uint64_t more)
+{
+	c->wants |= more;
+	if ((c->wants & INDEX_WORDS) != 0 && (c->wants & INDEX_MEMBERS) != 0)
+		c->wants |= INDEX_MEMBERS;
+	for (unsigned i = 0; i < c->n; i++)
+		if ((c->parts[i]->flags & catalog_wants(c)) != 0)
+			catalog_prune(c);
 }
 
 /* ---- gaps ---- */

@@ -18,8 +18,9 @@ struct catalog {
 	struct part **parts; /* by part.order */
 	unsigned n, cap;
 	uint64_t next_order;
-	bool needs_values;  /* the store has been filtered */
-	bool values_failed; /* for lack of memory; only a filter tries again */
+	uint64_t wants; /* INDEX_WORDS, and index_member() bits */
+	/* For lack of memory. Only a search that needs them tries again. */
+	bool values_failed;
 	struct part *trash; /* files that wait to be deleted and unmapped */
 };
 
@@ -32,12 +33,17 @@ bool catalog_add(struct catalog *c, struct part *p);
  * has been removed meanwhile. */
 void catalog_replace(struct catalog *c, struct part *const *old, unsigned n,
 		     struct part *merged);
-static inline bool catalog_wants_values(const struct catalog *c)
+
+static inline uint64_t catalog_wants(const struct catalog *c)
 {
-	return c->needs_values && !c->values_failed;
+	return c->values_failed ? c->wants & INDEX_WORDS : c->wants;
 }
 
-/* Removes the parts that are damaged, lack the values that are needed, or have
+/* Adds to what is wanted. An index of words gets all members or none, so that
+ * it is built twice at most. */
+void catalog_want(struct catalog *c, uint64_t more);
+
+/* Removes the parts that are damaged, lack something that is wanted, or have
  * no extent that holds. */
 void catalog_prune(struct catalog *c);
 

@@ -5,7 +5,7 @@
  *	catalog.c   which parts there are, and what they do not cover
  *	load.c	    the files that an earlier process left
  *	indexer.c   reads gaps of the log into new parts
- *	draft.c	    the first filters on a directory do without an index
+ *	filter_path.c whether a filter reads the log or the index
  *	build_flag.c one of a directory's readers builds it
  *	plan.c	    which parts to merge
  *	jobs.c	    background work
@@ -33,12 +33,6 @@
 
 struct merge_job;
 
-/* See draft.c. */
-struct draft {
-	struct log_scan scan;
-	bool is_counted; /* in the directory's attribute */
-};
-
 struct engine {
 	struct secondary secondary;
 
@@ -53,7 +47,7 @@ struct engine {
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
 	void *progress_arg;
 
-	bool wanted; /* the store has been searched, or is expected to be */
+	bool wanted; /* the catalog wants something */
 	bool loaded; /* from then on, the next four do not change */
 	struct part_setup setup;
 	struct buf signature, attached_with;
@@ -64,7 +58,7 @@ struct engine {
 		read; /* bytes of the log, since the store was opened */
 
 	struct catalog catalog; /* its store is NULL while detached */
-	struct draft draft;
+	uint64_t asked;		/* members, by filters: see filter_path.c */
 	struct merge_job *merges[2]; /* of parts in memory, and of files */
 	bool working;		     /* a job is under way */
 	bool has_build_flag;
@@ -92,6 +86,14 @@ static inline struct engine *engine_of(struct secondary *x)
 #define BACKLOG_LAG 8u
 
 /* ---- search.c ---- */
+
+/* See catalog_want(). */
+void engine_want(struct engine *e, uint64_t more);
+/* Whether STORE_SEARCH_FILE should exist. */
+static inline bool engine_wants_words(const struct engine *e)
+{
+	return (e->catalog.wants & INDEX_WORDS) != 0;
+}
 
 /* Whether parts in memory have used up their share of the budget. Any thread.
  */
@@ -149,7 +151,7 @@ struct indexer {
 	struct buf gaps; /* from catalog_gaps(), at the time of the view */
 	size_t next;
 	uint64_t order;
-	bool wants_values;
+	uint64_t wants; /* see catalog.wants */
 	bool skips_dead;
 	uint64_t read;
 };
@@ -166,13 +168,16 @@ MUST_CHECK int indexer_next(struct indexer *x, struct part **out);
 MUST_CHECK int indexer_check_holes(const struct engine *e,
 				   const struct scope *s, struct part *p);
 
-/* ---- draft.c ---- */
+/* ---- filter_path.c ---- */
 
-/* Whether the query is to read the log instead of an index. */
-bool draft_serves(struct engine *e, const struct search_query *q);
-/* Sets s->scan for that. KV_ENOMEM. */
-MUST_CHECK int draft_begin(struct engine *e, struct scope *s);
-void draft_release(struct draft *d);
+enum filter_path { FILTER_INDEX, FILTER_PASS, FILTER_PASS_AND_STEP };
+
+/* For a query that only filters. *step is in bytes of the log to index. */
+enum filter_path filter_path_choose(struct engine *e,
+				    const struct search_query *q,
+				    uint64_t *step);
+/* Appends the scan_ranges of a pass. KV_ENOMEM. */
+MUST_CHECK int filter_path_list_ranges(struct store *store, struct buf *ranges);
 
 /* ---- build_flag.c ---- */
 

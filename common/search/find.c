@@ -241,7 +241,7 @@ int find_answer(const struct scope *s, const struct embedder *embedder,
 				 : find_best(&f, a);
 
 	if (r == 0 && s->scan != NULL && !s->scan->is_counted)
-		r = select_scan(s, NULL, NULL, NULL);
+		r = select_scan(s, NULL, NULL);
 	a->result.total = s->scan != NULL ? s->scan->count : f.total;
 	expr_release(&f.expr);
 	return r;

@@ -23,8 +23,7 @@ int indexer_init(struct indexer *x, struct engine *e,
 			      .view = view,
 			      .order = e->catalog.next_order++,
 			      .skips_dead = e->skips_dead,
-			      .wants_values =
-				      catalog_wants_values(&e->catalog)};
+			      .wants = catalog_wants(&e->catalog)};
 	return catalog_gaps(&e->catalog, &x->gaps);
 }
 
@@ -115,9 +114,7 @@ int indexer_next(struct indexer *x, struct part **out)
 	*out = NULL;
 	if (next_gap(x) == NULL)
 		return 0;
-	r = builder_new(&b, &x->engine->setup, x->view);
-	if (r == 0 && x->wants_values)
-		builder_want_values(b);
+	r = builder_new(&b, &x->engine->setup, x->view, x->wants);
 	while (r == 0 && room != 0 && !builder_is_full(b) &&
 	       (gap = next_gap(x)) != NULL)
 		r = read_gap(x, b, gap, &room);

@@ -220,9 +220,14 @@ static void file_run(struct job *job)
 
 static int file_end(struct engine *e, struct job *job)
 {
-	e->noted = true;
+	e->noted |= ((struct file_job *)job)->notes_settings;
 	free(job);
 	return 0;
+}
+
+static bool must_note(const struct engine *e)
+{
+	return !e->noted && engine_wants_words(e);
 }
 
 /* One file at a time, as deleting a large one takes long. */
@@ -235,7 +240,7 @@ static struct job *file_begin(struct engine *e)
 	j->job.run = file_run;
 	j->job.end = file_end;
 	j->engine = e;
-	j->notes_settings = !e->noted;
+	j->notes_settings = must_note(e);
 	j->trash = e->catalog.trash;
 	if (j->trash != NULL) {
 		e->catalog.trash = j->trash->next;
@@ -272,7 +277,7 @@ struct job *jobs_next(struct engine *e, bool busy)
 	engine_distrust(e);
 	catalog_prune(&e->catalog);
 	verify_update_copies(e);
-	if (!e->noted || e->catalog.trash != NULL)
+	if (must_note(e) || e->catalog.trash != NULL)
 		return file_begin(e);
 	if (!store_prepare_live(e->catalog.store))
 		return NULL;
@@ -350,9 +355,9 @@ void jobs_wind_up(struct engine *e)
 	if (e->loaded && e->wanted &&
 	    store_failed(e->catalog.store, &why) == 0) {
 		/* A full disk may have refused a server's settings. */
-		if (!e->noted || !e->keeps_stem)
+		if (engine_wants_words(e) && (!e->noted || !e->keeps_stem))
 			load_note_settings(e);
-		e->noted = true;
+		e->noted = engine_wants_words(e);
 		engine_distrust(e);
 		catalog_prune(&e->catalog);
 		while (save_some(e))

@@ -6,8 +6,8 @@
  * again. Parts overlap if a crash interrupted a merge, or if several readers
  * indexed at once; the newest then counts.
  *
- * STORE_SEARCH_FILE says that the store has been searched, and has the language
- * for processes that are given none:
+ * STORE_SEARCH_FILE says that the store has been searched for words, and has
+ *the language for processes that are given none:
  *
  *	0	"kvsearch", version (8), store's id (8), checksum of the rest
  *(8) 32	length of the language (1), the language
@@ -27,7 +27,7 @@
 #define SETTINGS_MAX (SETTINGS_HEADER + 1 + LANGUAGE_MAX)
 
 /* Part of the signature: raise it when the terms of a value change. */
-#define INDEXER_REVISION " revision 3"
+#define INDEXER_REVISION " revision 4"
 
 struct load_job {
 	struct job job;
@@ -108,7 +108,7 @@ void search_save_settings(struct secondary *engine)
 {
 	const struct engine *e = engine_of(engine);
 
-	if (e != NULL && e->catalog.store != NULL && e->wanted &&
+	if (e != NULL && e->catalog.store != NULL && engine_wants_words(e) &&
 	    !e->keeps_stem)
 		load_note_settings(e);
 }
@@ -317,11 +317,12 @@ static int adopt(struct engine *e, struct load_job *j)
 	e->setup.language = e->language;
 	e->setup.signature = buf_slice(&e->signature);
 	atomic_store(&e->ids, j->next_id);
-	e->wanted =
-		e->wanted || j->searched || strcmp(j->noted, j->language) != 0;
+	if (j->searched || strcmp(j->noted, j->language) != 0)
+		engine_want(e, INDEX_WORDS);
 	e->noted = j->searched && strcmp(j->noted, j->language) == 0;
 	while (j->parts != NULL && catalog_add(&e->catalog, j->parts))
 		j->parts = j->parts->next;
+	e->wanted = e->catalog.wants != 0;
 	e->loaded = true;
 	return 0;
 }

@@ -17,6 +17,12 @@
 #define PARTS_SHARE 8u
 #define PARTS_BYTES_MAX ((size_t)128 << 20)
 
+void engine_want(struct engine *e, uint64_t more)
+{
+	e->wanted = true;
+	catalog_want(&e->catalog, more);
+}
+
 /* ---- limits ---- */
 
 bool engine_is_full(const struct engine *e)
@@ -79,12 +85,11 @@ static void attach(struct secondary *x, struct store *s)
 static void detach(struct secondary *x)
 {
 	struct engine *e = engine_of(x);
-	bool needs_values = e->catalog.needs_values;
+	uint64_t wants = e->catalog.wants;
 
-	draft_release(&e->draft);
 	jobs_wind_up(e);
 	catalog_release(&e->catalog);
-	e->catalog.needs_values = needs_values;
+	e->catalog.wants = wants;
 	e->loaded = e->stalled = false;
 	e->awaited = e->quiet_searches = e->quiet_hits = 0;
 	atomic_store(&e->read, 0);
@@ -186,8 +191,9 @@ static int set_options(struct engine *e, const struct search_options *o)
 	e->backlog = o->backlog != 0 ? o->backlog : BACKLOG;
 	e->progress = o->progress;
 	e->progress_arg = o->progress_arg;
-	e->wanted = o->eager || o->nprefixes != 0 || o->stem != NULL ||
-		    e->embedder.dims != 0;
+	if (o->eager || o->nprefixes != 0 || o->stem != NULL ||
+	    e->embedder.dims != 0)
+		engine_want(e, INDEX_WORDS);
 	return r != 0 ? r : set_prefixes(e, o);
 }
 

@@ -4,7 +4,8 @@
  * It takes a view and the catalog's parts at the same instant. What those leave
  * uncovered it indexes itself, and offers to the catalog when it ends.
  * Background jobs keep that small; without them, as in a process that has no
- * server, the search builds the whole index.
+ * server, a search for words builds the whole index. A filter may read the log
+ * instead: see filter_path.c.
  */
 #include "search/engine.h"
 #include "search/filter/names.h"
@@ -24,6 +25,7 @@ struct secondary_search {
 	struct engine *engine;
 	struct log_view *view;
 	struct scope scope;
+	struct log_scan scan;
 	struct like like;
 	struct answer answer;
 	uint64_t lost_pages;
@@ -44,13 +46,8 @@ struct secondary_search {
 /* Until then, the index is spared the size and the time of the values. */
 void searching_expect_filter(struct secondary *x)
 {
-	struct catalog *c = &engine_of(x)->catalog;
-
-	c->needs_values = true;
-	c->values_failed = false;
-	for (unsigned i = 0; i < c->n; i++)
-		if (c->parts[i]->flags & PART_LACKS_VALUES)
-			catalog_prune(c);
+	engine_of(x)->catalog.values_failed = false;
+	engine_want(engine_of(x), INDEX_WORDS | INDEX_MEMBERS);
 }
 
 /* The first search waits for as many bytes as there were when it came, however
@@ -60,7 +57,7 @@ bool searching_lags(struct secondary *x)
 	struct engine *e = engine_of(x);
 	struct backlog backlog;
 
-	e->wanted = true;
+	engine_want(e, INDEX_WORDS);
 	if (!e->loaded || e->catching_up != 0)
 		return true;
 	backlog = catalog_backlog(&e->catalog);
@@ -141,7 +138,6 @@ static int prepare(struct engine *e)
 {
 	struct job *job;
 
-	e->wanted = true;
 	if (!e->loaded) {
 		int r;
 
@@ -156,14 +152,24 @@ static int prepare(struct engine *e)
 		jobs_merge_in_place(e);
 	}
 	engine_distrust(e);
-	e->awaited = 0;
 	return 0;
+}
+
+static int begin_pass(struct secondary_search *s)
+{
+	s->scan.prefixes = buf_slice(&s->engine->prefixes);
+	s->scope.scan = &s->scan;
+	s->scope.docs = SIZE_MAX / 4; /* unknown */
+	return filter_path_list_ranges(s->engine->catalog.store,
+				       &s->scan.ranges);
 }
 
 static int take_store(struct secondary_search *s)
 {
 	struct engine *e = s->engine;
 	struct slice like = s->scope.query->like;
+	enum filter_path path = FILTER_INDEX;
+	uint64_t step = 0;
 	int r = log_view_open(&s->view, e->catalog.store, VIEW_NOW);
 
 	if (r == 0 && like.len != 0)
@@ -172,14 +178,19 @@ static int take_store(struct secondary_search *s)
 	if (r != 0)
 		return r;
 	s->scope.view = s->view;
-	if (draft_serves(e, s->scope.query))
-		return draft_begin(e, &s->scope);
-	if (search_filters(s->scope.query))
-		searching_expect_filter(&e->secondary);
-	r = share_parts(s);
-	if (r != 0)
+	if (search_only_filters(s->scope.query)) {
+		path = filter_path_choose(e, s->scope.query, &step);
+	} else {
+		e->awaited = 0;
+		engine_want(e, INDEX_WORDS);
+		if (search_filters(s->scope.query))
+			searching_expect_filter(&e->secondary);
+	}
+	r = path == FILTER_INDEX ? share_parts(s) : begin_pass(s);
+	if (r != 0 || path == FILTER_PASS)
 		return r;
-	s->backlog = catalog_backlog(&e->catalog).bytes;
+	s->backlog = path == FILTER_INDEX ? catalog_backlog(&e->catalog).bytes
+					  : step;
 	if (s->backlog > e->backlog &&
 	    (r = build_flag_take(e, s->scope.query)) != 0)
 		return r;
@@ -225,7 +236,15 @@ int searching_begin(struct secondary *x, const struct search_query *query,
 	s->scope.query = query;
 	s->scope.budget = e->setup.budget;
 	s->lost_pages = e->lost_pages;
-	r = take_store(s);
+	if (search_filters(query) || query->field.len != 0) {
+		s->scope.json = malloc(sizeof(*s->scope.json));
+		if (s->scope.json != NULL)
+			json_values_init(s->scope.json);
+		else
+			r = no_memory();
+	}
+	if (r == 0)
+		r = take_store(s);
 	if (r != 0)
 		searching_free(s);
 	else
@@ -378,7 +397,15 @@ static int run_query(struct secondary_search *s)
 	return r;
 }
 
-void searching_run(struct secondary_search *s)
+/* The answer does not depend on the step. */
+static void run_pass(struct secondary_search *s)
+{
+	job_note(&s->job, run_query(s));
+	if (s->job.result == 0 && catch_up(s) == KV_ENOMEM)
+		s->out_of_memory = true;
+}
+
+static void run_on_index(struct secondary_search *s)
 {
 	struct scope *scope = &s->scope;
 	int r = catch_up(s);
@@ -404,6 +431,14 @@ void searching_run(struct secondary_search *s)
 		r = run_query(s);
 	stemmer_free(scope->stemmer);
 	job_note(&s->job, r);
+}
+
+void searching_run(struct secondary_search *s)
+{
+	if (s->scope.scan != NULL)
+		run_pass(s);
+	else
+		run_on_index(s);
 }
 
 void searching_cancel(struct secondary_search *s)
@@ -482,14 +517,15 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 		e->skips_dead = true;
 		return SECONDARY_AGAIN;
 	}
-	if (s->out_of_memory && s->indexer.wants_values) {
+	if (s->out_of_memory && (s->indexer.wants & INDEX_MEMBERS) != 0) {
 		e->catalog.values_failed = true;
-		if (!search_filters(s->scope.query))
+		if (!search_filters(s->scope.query) ||
+		    search_only_filters(s->scope.query))
 			return SECONDARY_AGAIN;
 	}
 	if (s->job.result != 0)
 		return job_result(&s->job);
-	e->stalled = false;
+	e->stalled &= s->scope.scan != NULL;
 	e->quiet_searches++;
 	e->quiet_hits += s->answer.result.total;
 	*result = s->answer.result;
@@ -507,6 +543,9 @@ void searching_free(struct secondary_search *s)
 	answer_release(&s->answer);
 	indexer_release(&s->indexer);
 	log_view_close(s->view);
+	buf_release(&s->scan.ranges);
+	buf_release(&s->scan.sample);
+	free(s->scope.json);
 	free(s->scope.parts);
 	free(s->scope.alive);
 	free(s);

@@ -146,7 +146,7 @@ static int scrub_end(struct engine *e, struct job *job)
 	if (j->damaged) {
 		r = err_set(KV_EDAMAGED, "'%s' is damaged: rebuilding it",
 			    j->path);
-		e->wanted = true;
+		engine_want(e, j->part == NULL ? INDEX_WORDS : 0);
 		if (j->part != NULL)
 			(void)part_fail(j->part);
 		else

@@ -310,6 +310,12 @@ bool item_sound(const char *at, const struct stored_item *item)
 	return get_le64(at) == item_sum(at, item->size);
 }
 
+__attribute__((flatten)) bool item_decode_sound(const char *at, uint64_t room,
+						struct stored_item *item)
+{
+	return item_decode(at, room, item) && item_sound(at, item);
+}
+
 uint64_t item_digest(const char *at, uint64_t before)
 {
 	uint32_t klen = get_le32(at + 12);

@@ -258,6 +258,9 @@ size_t item_encode(char *at, const struct stored_item *item);
 bool item_decode(const char *at, uint64_t room, struct stored_item *item);
 /* Whether the item that was decoded there is what once came in. */
 MUST_CHECK bool item_sound(const char *at, const struct stored_item *item);
+/* Both, in less time. */
+MUST_CHECK bool item_decode_sound(const char *at, uint64_t room,
+				  struct stored_item *item);
 /* The digest of a record's items up to this one; `before`: that of the items
  * in front of it, or 0. */
 uint64_t item_digest(const char *at, uint64_t before);

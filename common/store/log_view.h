@@ -76,6 +76,13 @@ MUST_CHECK int log_view_open(struct log_view **out, struct store *s,
 			     enum view_kind kind);
 void log_view_close(struct log_view *v); /* NULL is allowed */
 
+/* The same snapshot for another thread, to be freed before the view is closed.
+ * What its readers find is not reported. NULL: out of memory. */
+struct log_view *log_view_fork(const struct log_view *v);
+void log_view_free_fork(struct log_view *fork); /* NULL is allowed */
+/* Whether its readers have met damage. */
+bool log_view_met_damage(const struct log_view *fork);
+
 /* Reports the damage that readers have met to the store, so that it can heal.
  * Only the store's owner may call it. With `load_keys`, a store that was opened
  * on demand loads its keys for that. 1: a new view would know more than this
@@ -125,6 +132,7 @@ struct view_reader {
 	uint64_t record;    /* the last record that was entered; 0: none */
 	uint64_t items_end; /* of that record */
 	uint64_t to;
+	uint64_t from, fetched_to; /* what the disk was asked for */
 	/* What the last view_reader_next() could not read; 0, 0: nothing. */
 	uint64_t skipped_from, skipped_to;
 };
@@ -133,6 +141,14 @@ struct view_reader {
  * are the start. Stops at `to` or at view_readable(). */
 void view_reader_begin(struct view_reader *r, const struct view_segment *vs,
 		       uint64_t at, uint64_t record, uint64_t to);
+/* The same where an item or a record begins, or a reader has stopped. */
+void view_reader_begin_inside(struct view_reader *r,
+			      const struct view_segment *vs, uint64_t at,
+			      uint64_t to);
+/* Where the first durable live item from `at` on seems to begin; or `to`. Only
+ * a reader that stops exactly there proves it. */
+uint64_t view_guess_item(const struct view_segment *vs, uint64_t at,
+			 uint64_t to);
 /* The next undamaged item; false at the end. After damage it resumes at the
  * next record or live item. */
 MUST_CHECK bool view_reader_next(struct view_reader *r,

@@ -41,10 +41,9 @@ struct secondary_ops {
 	 * KV_EDAMAGED if it has found something, which is then rebuilt. */
 	void *(*scrub_begin)(struct secondary *x, uint64_t *bytes);
 
-	/* A search is coming that search_filters(); it may make the index lag.
-	 */
+	/* A search for words is coming that also filters. */
 	void (*expect_filter)(struct secondary *x);
-	/* Whether a search should wait for background work first. */
+	/* Whether a search for words should wait for background work first. */
 	bool (*lags)(struct secondary *x);
 
 	/*
@@ -119,8 +118,10 @@ MUST_CHECK int store_know_live(struct store *s);
  * sees to it. */
 bool store_prepare_live(struct store *s);
 
-/* Bytes of the log whose indexing is worth avoiding. */
+/* Bytes of the log whose reading is worth avoiding. */
 #define SECONDARY_LARGE ((uint64_t)8 << 20)
+
+bool store_is_large(const struct store *s);
 
 /* Whether only a few items count as live, because the search can find no
  * others. It must then use those alone, and keep nothing. */

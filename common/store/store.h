@@ -131,8 +131,9 @@ bool store_is_snapshot(const struct store *s);
 /* What options.secondary does, for a store that is open and has none. */
 void store_attach(struct store *s, struct secondary *index);
 /* Whether a search would have to read so much first that it should be put off
- * until background work has done that (store_task_begin()). */
-bool store_search_lags(struct store *s);
+ * until background work has done that (store_task_begin()). One that only
+ * filters does not need the index. */
+bool store_search_lags(struct store *s, bool only_filters);
 
 /* Writes out what is waiting and frees the store; no job may be under way.
  * The result is that of the last write; the store is gone either way. */

@@ -69,6 +69,13 @@ static int check_order(const struct search_query *q)
 		       : r;
 }
 
+bool search_is_in_key_order(const struct search_query *q)
+{
+	return search_only_filters(q) && !search_groups(q) &&
+	       (q->sort.data == NULL ||
+		slice_eq(q->sort, slice_str(WHERE_KEY_ORDER)));
+}
+
 int search_check_query(const struct search_query *q)
 {
 	struct where where;

@@ -130,6 +130,9 @@ static inline bool search_only_filters(const struct search_query *q)
 	       (q->text.len == 0 || slice_eq(q->text, slice_str("*")));
 }
 
+/* It only filters, and its hits are in the order of their keys. */
+bool search_is_in_key_order(const struct search_query *q);
+
 /* Checks the conditions, and `field`, `near` and the paths where their data are
  * not NULL. 0, KV_EUSAGE, KV_EDATA or KV_ETOOBIG, with err_text(). */
 int search_check_query(const struct search_query *q);

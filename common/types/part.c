@@ -182,13 +182,6 @@ bool item_part(const struct item *item, struct part *p)
 	return true;
 }
 
-bool item_is_last(const struct item *item)
-{
-	struct part p;
-
-	return !item->part || !part_open(&p, item->value) || !p.more;
-}
-
 bool change_is_continued(const struct change *c)
 {
 	struct part p;

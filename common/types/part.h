@@ -93,7 +93,12 @@ size_t part_elements(const struct part *p);
 bool item_part(const struct item *item, struct part *p);
 
 /* Whether the item is the last, or the only one, for its key. */
-bool item_is_last(const struct item *item);
+static inline bool item_is_last(const struct item *item)
+{
+	struct part p;
+
+	return !item->part || !part_open(&p, item->value) || !p.more;
+}
 
 /* Whether the change adds to an earlier one of its key. */
 bool change_is_continued(const struct change *c);

@@ -111,8 +111,7 @@ static struct part *build(const struct log_view *v, struct slice texts,
 	struct part *p;
 	unsigned n = 0;
 
-	demand(builder_new(&b, &setup, v) == 0);
-	builder_want_values(b);
+	demand(builder_new(&b, &setup, v, INDEX_WORDS | INDEX_MEMBERS) == 0);
 	while (texts.len != 0 && n < TEXTS_MAX) {
 		struct stored_item item = {.key = slice_str("k"),
 					   .value = next_line(&texts)};

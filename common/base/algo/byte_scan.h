@@ -12,22 +12,50 @@
 /* Signed, so a byte that is not ASCII is below 0. */
 typedef signed char bytes16 __attribute__((vector_size(16)));
 
-/* The index of the first true element of a comparison, or 16. */
-static inline size_t bytes16_first(bytes16 v)
+static inline bytes16 bytes16_load(const char *at)
+{
+	bytes16 v;
+
+	memcpy(&v, at, sizeof(v));
+	return v;
+}
+
+/* A bit for each true element of a comparison. */
+static inline unsigned bytes16_mask(bytes16 v)
 {
 #ifdef __SSE2__
 	typedef char chars __attribute__((vector_size(16)));
 
-	return (size_t)__builtin_ctz(
-		(unsigned)__builtin_ia32_pmovmskb128((chars)v) | 1u << 16);
+	return (unsigned)__builtin_ia32_pmovmskb128((chars)v);
 #else
+	const uint64_t ones = 0x0101010101010101u, gather = 0x0102040810204080u;
 	uint64_t w[2];
 
 	memcpy(w, &v, sizeof(w));
-	return w[0] != 0   ? (size_t)__builtin_ctzll(le64toh(w[0])) / 8
-	       : w[1] != 0 ? 8 + (size_t)__builtin_ctzll(le64toh(w[1])) / 8
-			   : 16;
+	return (unsigned)((le64toh(w[0]) & ones) * gather >> 56 |
+			  (le64toh(w[1]) & ones) * gather >> 56 << 8);
 #endif
+}
+
+/* The index of the first one, or 16. */
+static inline size_t bytes16_first(bytes16 v)
+{
+	return (size_t)__builtin_ctz(bytes16_mask(v) | 1u << 16);
+}
+
+/* From 4 to 15 bytes, as two halves that may overlap. */
+__attribute__((always_inline)) static inline size_t scan_halves(
+	const char *at, size_t len, size_t half, bytes16 (*stops)(bytes16 v))
+{
+	typedef uint64_t words __attribute__((vector_size(16)));
+	uint64_t low = 0, high = 0;
+	unsigned mask, all = (1u << half) - 1;
+
+	memcpy(&low, at, half);
+	memcpy(&high, at + len - half, half);
+	mask = bytes16_mask(stops((bytes16)(words){low, high}));
+	return (size_t)__builtin_ctz(
+		(mask & all) | (mask >> 8 & all) << (len - half) | 1u << len);
 }
 
 /* The first byte for which `stops` is true, or `end`. */
@@ -38,6 +66,10 @@ __attribute__((always_inline)) static inline const char *byte_scan(
 	size_t n;
 
 	if (end - at < 16) {
+		n = (size_t)(end - at);
+		if (n >= 4)
+			return at + (n >= 8 ? scan_halves(at, n, 8, stops)
+					    : scan_halves(at, n, 4, stops));
 		while (at != end && !stops((bytes16){(signed char)*at})[0])
 			at++;
 		return at;

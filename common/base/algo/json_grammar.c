@@ -235,14 +235,7 @@ const char *json_skip_literal(const char *at, const char *end,
 					  : "a value is missing");
 }
 
-/* The containers that are open. It takes less stack than recursion would. */
-struct nesting {
-	unsigned depth;
-	char closers[JSON_NESTING_MAX];
-	struct slice names[JSON_DEPTH_MAX]; /* of their members, with limits */
-};
-
-static const char *open_container(struct nesting *n, const char *at,
+static const char *open_container(struct json_nesting *n, const char *at,
 				  const char *end, struct json_strict *strict)
 {
 	if (n->depth == JSON_NESTING_MAX)
@@ -257,7 +250,7 @@ static const char *open_container(struct nesting *n, const char *at,
 }
 
 /* After a value: goes to the next one, or to the end of all containers. */
-static const char *next_member(struct nesting *n, const char *at,
+static const char *next_member(struct json_nesting *n, const char *at,
 			       const char *end, struct json_strict *strict)
 {
 	while (n->depth != 0) {
@@ -279,37 +272,55 @@ static const char *next_member(struct nesting *n, const char *at,
 	return at;
 }
 
-/* Skips a scalar, or enters a container, and goes to the next value. */
-static const char *step(struct nesting *n, const char *at, const char *end,
-			struct json_strict *strict)
+/* Skips a scalar, or enters a container, and goes to the next member. */
+static inline const char *pass_token(struct json_nesting *n, const char *at,
+				     const char *end,
+				     struct json_strict *strict)
 {
 	if (is_at(at, end, '{') || is_at(at, end, '[')) {
+		n->token_end = at + 1;
 		at = open_container(n, at, end, strict);
 		if (at == NULL || !is_at(at, end, n->closers[n->depth - 1]))
 			return at;
-	} else if (is_at(at, end, '"')) {
-		at = json_skip_string(at, end, strict);
 	} else {
-		at = json_skip_literal(at, end, strict);
+		at = n->token_end =
+			is_at(at, end, '"')
+				? json_skip_string(at, end, strict)
+				: json_skip_literal(at, end, strict);
 	}
 	return at != NULL ? next_member(n, at, end, strict) : NULL;
+}
+
+__attribute__((always_inline)) static inline const char *step(
+	struct json_nesting *n, const char *at, const char *end,
+	struct json_strict *strict)
+{
+	at = pass_token(n, at, end, strict);
+	n->name = NULL;
+	if (at == NULL || n->depth == 0)
+		return at;
+	if (strict != NULL)
+		strict->members += n->depth == 1;
+	if (n->closers[n->depth - 1] != '}')
+		return at;
+	n->name = at;
+	return json_skip_name(at, end, strict);
+}
+
+__attribute__((flatten)) const char *json_step(struct json_nesting *n,
+					       const char *at, const char *end)
+{
+	return step(n, at, end, NULL);
 }
 
 const char *json_skip_value(const char *at, const char *end,
 			    struct json_strict *strict)
 {
-	struct nesting n;
+	struct json_nesting n;
 
 	n.depth = 0;
-	for (;;) {
+	do
 		at = step(&n, at, end, strict);
-		if (at == NULL || n.depth == 0)
-			return at;
-		if (strict != NULL)
-			strict->members += n.depth == 1;
-		if (n.closers[n.depth - 1] == '}')
-			at = json_skip_name(at, end, strict);
-		if (at == NULL)
-			return NULL;
-	}
+	while (at != NULL && n.depth != 0);
+	return at;
 }

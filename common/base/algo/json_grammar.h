@@ -109,6 +109,21 @@ const char *json_skip_literal(const char *at, const char *end,
 const char *json_skip_value(const char *at, const char *end,
 			    struct json_strict *strict);
 
+/* The containers that are open. It takes less stack than recursion would. */
+struct json_nesting {
+	unsigned depth;
+	char closers[JSON_NESTING_MAX];
+	struct slice names[JSON_DEPTH_MAX]; /* of their members, with limits */
+
+	/* Of the last json_step(). */
+	const char *token_end; /* of the scalar, or the opening bracket */
+	const char *name;      /* of the next value, at its quote; or NULL */
+};
+
+/* One step of a lenient json_skip_value(), which begins and ends at depth 0:
+ * skips a scalar or enters a container, and goes to the next value. */
+const char *json_step(struct json_nesting *n, const char *at, const char *end);
+
 /* Decodes the escape at `at` and returns its end. A lone surrogate and an
  * invalid escape become U+FFFD. */
 const char *json_scan_escape(const char *at, const char *end, int32_t *c);

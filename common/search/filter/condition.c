@@ -3,6 +3,7 @@
  */
 #include "search/filter/condition.h"
 
+#include "base/bytes.h"
 #include "search/filter/names.h"
 #include "search/text/scalar.h"
 
@@ -296,6 +297,7 @@ int condition_init(struct condition *c, const struct scope *s,
 	if (r != 0)
 		return r;
 	c->name = w.path;
+	c->last_name = member_last_name(w.path);
 	c->op = w.op;
 	c->is_quoted = w.operand.quote != 0;
 	if (w.operand.text.len == 0 && (w.op == WHERE_EQ || w.op == WHERE_NE))
@@ -322,10 +324,19 @@ void condition_release(struct condition *c)
 
 /* ---- values ---- */
 
+/* Keys are short, and mostly differ early. */
+static inline bool is_before(struct slice a, struct slice b)
+{
+	for (size_t i = 0; i < a.len && i < b.len; i++)
+		if (a.data[i] != b.data[i])
+			return (unsigned char)a.data[i] <
+			       (unsigned char)b.data[i];
+	return a.len < b.len;
+}
+
 static inline bool span_has(struct key_span span, struct slice key)
 {
-	return *key.data >= *span.from.data && *key.data <= *span.to.data &&
-	       slice_cmp(key, span.from) >= 0 && slice_cmp(key, span.to) < 0;
+	return !is_before(key, span.from) && is_before(key, span.to);
 }
 
 static inline bool spans_have(const struct key_spans *spans, struct slice key)
@@ -396,12 +407,16 @@ static enum truth decide(const struct condition *c, struct slice key,
 			  : TRUTH_UNKNOWN;
 }
 
-/* Whether a string fails an equality with a word by its first character. */
-static bool begins_otherwise(const struct condition *c, const char *json)
+/* Whether a string fails an equality with a word by its bytes. */
+static inline bool is_other_word(const struct condition *c, struct slice json)
 {
+	const char *end = json.data + json.len - 1;
+
 	return c->op == WHERE_EQ && c->type == SCALAR_STRING &&
-	       c->suspicion == SUSPECT_NOTHING && json[0] == '"' &&
-	       json[1] != *c->operand.data && json[1] != '\\';
+	       c->suspicion == SUSPECT_NOTHING && *json.data == '"' &&
+	       !(json.len - 2 == c->operand.len &&
+		 bytes_equal(json.data + 1, c->operand.data, c->operand.len)) &&
+	       byte_scan(json.data + 1, end, json_is_quote_or_backslash) == end;
 }
 
 static enum truth test_value(struct condition *c, struct slice json,
@@ -414,7 +429,7 @@ static enum truth test_value(struct condition *c, struct slice json,
 		return TRUTH_NO;
 	if (c->op < WHERE_EQ)
 		return TRUTH_YES;
-	if (json_is_container(json) || begins_otherwise(c, json.data))
+	if (json_is_container(json) || is_other_word(c, json))
 		return TRUTH_NO;
 	room->len = 0;
 	scalar_of_json(room, json);
@@ -443,6 +458,35 @@ enum truth condition_test(struct condition *c, struct json_values *v,
 		best = MAX(best, truth);
 	}
 	return c->op == WHERE_MISSING ? (enum truth)(TRUTH_YES - best) : best;
+}
+
+struct glimpse {
+	struct condition *condition;
+	struct buf *room;
+};
+
+/* The text may be no member, so what it shows is forgotten. */
+__attribute__((flatten)) static bool dismisses_value(void *arg,
+						     struct slice json)
+{
+	const struct glimpse *g = arg;
+	struct condition *c = g->condition;
+	bool had_own = c->has_own, had_other = c->has_other;
+	bool dismisses = test_value(c, json, g->room) == TRUTH_NO &&
+			 !buf_failed(g->room) && c->has_own == had_own &&
+			 c->has_other == had_other;
+
+	c->has_own = had_own;
+	c->has_other = had_other;
+	return dismisses;
+}
+
+bool condition_dismisses(struct condition *c, struct slice value,
+			 struct buf *room)
+{
+	return c->has_member && c->op != WHERE_MISSING &&
+	       json_glimpse(value, c->last_name, dismisses_value,
+			    &(struct glimpse){c, room});
 }
 
 /* ---- refusals ---- */

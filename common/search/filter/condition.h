@@ -33,7 +33,8 @@ struct condition {
 	enum where_op op;
 	struct where_word name;
 	uint64_t path;
-	struct slice operand; /* unescaped */
+	struct slice last_name; /* see member_last_name() */
+	struct slice operand;	/* unescaped */
 	bool is_quoted, is_time;
 	struct time_span time;
 	int type; /* of the operand's key */
@@ -60,12 +61,26 @@ void condition_release(struct condition *c);
 enum truth condition_test(struct condition *c, struct json_values *v,
 			  struct buf *room, struct slice *culprit);
 
+/* True only if condition_test() would say TRUTH_NO, and learn nothing. Much
+ * faster than parsing the value. */
+bool condition_dismisses(struct condition *c, struct slice value,
+			 struct buf *room);
+
 /* Whether further values cannot change condition_conclude(). */
 static inline bool condition_is_settled(const struct condition *c)
 {
 	return c->has_member &&
 	       (c->suspicion == SUSPECT_NOTHING ||
 		(c->suspicion == SUSPECT_NOTATION && c->has_own));
+}
+
+/* Adds what a copy has seen of other values. */
+static inline void condition_join(struct condition *c,
+				  const struct condition *copy)
+{
+	c->has_member |= copy->has_member;
+	c->has_other |= copy->has_other;
+	c->has_own |= copy->has_own;
 }
 
 /* KV_EDATA, for TRUTH_UNKNOWN. */

@@ -91,7 +91,7 @@ static int raise_tally(void *arg, struct slice key)
 					   list[i].len))) {
 			if (list[i].hit == g->tally.hit)
 				return 0;
-			list[i].count++;
+			list[i].count += g->tally.count;
 			list[i].hit = g->tally.hit;
 			return g->sums ? total_add(&g->total, list[i].sum) : 0;
 		}
@@ -109,26 +109,93 @@ static int add_doc(void *arg, uint32_t doc)
 {
 	struct grouping *g = arg;
 	const struct scope *s = g->scope;
-	struct json_values own, *v = &own;
 	int r;
 
 	g->tally = (struct tally){.count = 1, .hit = hit_of(g->part, 0, doc)};
-	r = member_json(s, g->tally.hit, &v);
+	r = member_json(s, g->tally.hit);
 	if (r == KV_EDAMAGED && g->sums)
 		return scope_cannot_read(s, hit_key(s, g->tally.hit));
 	if (r == 0 && g->sums)
-		r = total_read(&g->total, g->tally.hit, v);
+		r = total_read(&g->total, g->tally.hit, s->json);
 	/* A second pass fails, if that document is in a group. */
-	if ((r == KV_ETOOBIG || r == KV_EDATA) && !g->is_closed) {
+	if ((r == KV_ETOOBIG || r == KV_EDATA) && !g->is_closed &&
+	    s->parent == NULL) {
 		g->sums = false;
 		r = 0;
 	}
 	if (r != 0 || s->query->count_by.data == NULL)
 		return r != 0 ? r : total_add(&g->total, 0);
 	return member_visit(
-		v, g->path, &g->room,
+		s->json, g->path, &g->room,
 		s->scan != NULL || g->sums ? raise_tally : add_tally, g);
 }
+
+static void grouping_release(struct grouping *g)
+{
+	total_release(&g->total);
+	hash_index_release(&g->index);
+	buf_release(&g->tallies);
+	buf_release(&g->keys);
+	buf_release(&g->room);
+}
+
+static int add_current(void *state)
+{
+	struct grouping *g = state;
+
+	g->part = (unsigned)(g->scope->scan->hit >> 32);
+	return add_doc(g, (uint32_t)g->scope->scan->hit);
+}
+
+/* A lane is never closed: joining drops the groups that are not wanted. */
+static void *fork_lane(const void *state, const struct scope *lane)
+{
+	const struct grouping *from = state;
+	struct grouping *g = malloc(sizeof(*g));
+
+	if (g != NULL)
+		*g = (struct grouping){
+			.scope = lane,
+			.path = from->path,
+			.total = {.scope = lane, .path = from->total.path},
+			.sums = from->sums,
+			.joins = from->joins,
+		};
+	return g;
+}
+
+static int join_lane(void *state, void *forked)
+{
+	struct grouping *g = state, *lane = forked;
+	const struct tally *list = (const void *)lane->tallies.data;
+	int r = 0;
+
+	g->total.has_member |= lane->total.has_member;
+	if (g->scope->query->count_by.data == NULL) {
+		r = total_take(&g->total, &lane->total, 0);
+		return r != 0 ? r : total_add(&g->total, 0);
+	}
+	for (size_t i = 0; i < lane->tallies.len / sizeof(*list) && r == 0;
+	     i++) {
+		g->tally = list[i];
+		if (g->sums)
+			r = total_take(&g->total, &lane->total, list[i].sum);
+		if (r == 0)
+			r = raise_tally(g,
+					slice_of(lane->keys.data + list[i].at,
+						 list[i].len));
+	}
+	return r;
+}
+
+static void free_lane(void *forked)
+{
+	grouping_release(forked);
+	free(forked);
+}
+
+static const struct lane_ops scanning = {add_current, fork_lane, join_lane,
+					 free_lane};
 
 static int sum_selected(struct grouping *g)
 {
@@ -137,7 +204,7 @@ static int sum_selected(struct grouping *g)
 
 	g->sums = g->is_closed = true;
 	if (s->scan != NULL)
-		return select_scan(s, &g->part, add_doc, g);
+		return select_scan(s, &scanning, g);
 	for (g->part = 0; g->part < s->nparts && r == 0; g->part++)
 		r = doc_set_visit(&s->selected[g->part], add_doc, g);
 	return r;
@@ -356,7 +423,7 @@ static int tally_all(struct grouping *g, size_t *n)
 	g->sums = s->scan != NULL && q->sum.data != NULL &&
 		  q->limit > UINT32_MAX && q->offset == 0;
 	if (s->scan != NULL)
-		r = select_scan(s, &g->part, add_doc, g);
+		r = select_scan(s, &scanning, g);
 	hash_index_release(&g->index);
 	for (g->part = 0; g->part < s->nparts && r == 0; g->part++)
 		r = add_part(g);
@@ -411,10 +478,6 @@ int group_selected(const struct scope *s, struct answer *a)
 		r = require(s, s->query->count_by, g.path);
 	if (r == 0 && s->query->sum.data != NULL && !g.total.has_member)
 		r = require(s, s->query->sum, g.total.path);
-	total_release(&g.total);
-	hash_index_release(&g.index);
-	buf_release(&g.tallies);
-	buf_release(&g.keys);
-	buf_release(&g.room);
+	grouping_release(&g);
 	return r;
 }

@@ -108,7 +108,7 @@ int member_visit_all(const struct scope *s, int (*fn)(void *arg, uint64_t hit),
 }
 
 struct sought_member {
-	struct json_values *json;
+	const struct scope *scope;
 	uint64_t path;
 	bool is_scalar;
 };
@@ -116,16 +116,17 @@ struct sought_member {
 static int has_member(void *arg)
 {
 	const struct sought_member *m = arg;
+	struct json_values *v = m->scope->json;
+	int r = member_json(m->scope, m->scope->scan->hit);
 
-	while (json_values_find(m->json, m->path))
-		if (!m->is_scalar || !json_is_container(m->json->text))
-			return 1;
-	return 0;
+	while (r == 0 && json_values_find(v, m->path))
+		r = !m->is_scalar || !json_is_container(v->text);
+	return r;
 }
 
 static int scan_for(const struct scope *s, uint64_t path, bool is_scalar)
 {
-	struct sought_member m = {&s->scan->json, path, is_scalar};
+	struct sought_member m = {s, path, is_scalar};
 
 	return scan_documents(s, NULL, has_member, &m);
 }
@@ -189,15 +190,22 @@ int member_resolve_field(const struct scope *s, struct slice *field,
 	return 0;
 }
 
-int member_json(const struct scope *s, uint64_t hit, struct json_values **json)
+static void open_text(const struct scope *s, struct slice value)
+{
+	json_values_open(s->json,
+			 text_is_searchable(value) ? value : slice_str(""));
+}
+
+int member_json(const struct scope *s, uint64_t hit)
 {
 	char shown[KEY_TEXT_MAX];
 	struct stored_item item;
 	int r = scope_check(s);
 
 	if (s->scan != NULL && hit == s->scan->hit) {
-		*json = &s->scan->json;
-		json_values_rewind(*json);
+		if (!s->scan->is_open)
+			open_text(s, s->scan->value);
+		s->scan->is_open = true;
 		return r;
 	}
 	if (r == 0)
@@ -206,9 +214,7 @@ int member_json(const struct scope *s, uint64_t hit, struct json_values **json)
 		return err_set(KV_EDAMAGED, "the value of '%s' is damaged",
 			       key_text(hit_key(s, hit), shown));
 	if (r == 0)
-		(void)json_values_open(*json, text_is_searchable(item.value)
-						      ? item.value
-						      : slice_str(""));
+		open_text(s, item.value);
 	return r;
 }
 
@@ -230,10 +236,9 @@ int member_visit(struct json_values *v, uint64_t path, struct buf *room,
 int member_read(const struct scope *s, uint64_t hit, uint64_t path,
 		struct buf *room, member_key_fn *fn, void *arg)
 {
-	struct json_values own, *json = &own;
-	int r = member_json(s, hit, &json);
+	int r = member_json(s, hit);
 
-	return r != 0 ? r : member_visit(json, path, room, fn, arg);
+	return r != 0 ? r : member_visit(s->json, path, room, fn, arg);
 }
 
 /* A block of the dictionary can only be decoded forwards. */

@@ -24,6 +24,20 @@ static inline uint64_t member_path(struct where_word path)
 	return hash;
 }
 
+/* What the name of each such member ends with, for json_glimpse(); or empty. */
+static inline struct slice member_last_name(struct where_word path)
+{
+	const char *dot;
+
+	if (path.has_quoted_names || path.text.len == 0 ||
+	    memchr(path.text.data, '\\', path.text.len) != NULL)
+		return slice_str("");
+	dot = memrchr(path.text.data, '.', path.text.len);
+	return dot != NULL ? slice_from(path.text,
+					(size_t)(dot + 1 - path.text.data))
+			   : path.text;
+}
+
 /* As member_path(), but the quotes around names are part of those names if a
  * value that the query may see has such a member. Errors as scan_documents().
  */
@@ -79,10 +93,9 @@ typedef int member_key_fn(void *arg, struct slice key);
 MUST_CHECK int member_read(const struct scope *s, uint64_t hit, uint64_t path,
 			   struct buf *room, member_key_fn *fn, void *arg);
 
-/* The two steps of member_read(). A document that is not JSON has no
- * members. It is opened in **json, or *json becomes that of the scan. */
-MUST_CHECK int member_json(const struct scope *s, uint64_t hit,
-			   struct json_values **json);
+/* The two steps of member_read(). The first opens the document in s->json. One
+ * that is not JSON has no members. */
+MUST_CHECK int member_json(const struct scope *s, uint64_t hit);
 MUST_CHECK int member_visit(struct json_values *v, uint64_t path,
 			    struct buf *room, member_key_fn *fn, void *arg);
 

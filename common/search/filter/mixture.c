@@ -15,6 +15,19 @@ static struct slice unquoted(struct slice json)
 	return *json.data == '"' ? slice_of(json.data + 1, json.len - 2) : json;
 }
 
+static void compare_shapes(struct value_mixture *c, int type, struct slice json)
+{
+	json = unquoted(json);
+	if (c->first == 0) {
+		c->first = type;
+		c->is_unaligned = !notation_is_aligned(json, json);
+	}
+	c->is_unaligned |=
+		type == SCALAR_STRING ||
+		!notation_has_shape_of(
+			json, unquoted(text_of(&c->examples[c->first])));
+}
+
 void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 		 uint64_t hit)
 {
@@ -32,17 +45,22 @@ void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 	c->has_code |= type == SCALAR_ZERO && json.len > 3 &&
 		       json.data[1] == '0' && *json.data == '"' &&
 		       json.data[2] != '.';
-	if (type < SCALAR_ZERO || type == SCALAR_BLANK || c->is_unaligned)
-		return;
-	json = unquoted(json);
-	if (c->first == 0) {
-		c->first = type;
-		c->is_unaligned = !notation_is_aligned(json, json);
+	if (type >= SCALAR_ZERO && type != SCALAR_BLANK && !c->is_unaligned)
+		compare_shapes(c, type, json);
+}
+
+void mixture_join(struct value_mixture *c, const struct value_mixture *later)
+{
+	for (int type = 0; type < SCALAR_END; type++) {
+		if (c->counts[type] == 0)
+			c->examples[type] = later->examples[type];
+		c->counts[type] += later->counts[type];
 	}
-	c->is_unaligned |=
-		type == SCALAR_STRING ||
-		!notation_has_shape_of(
-			json, unquoted(text_of(&c->examples[c->first])));
+	if (later->first != 0 && !c->is_unaligned)
+		compare_shapes(c, later->first,
+			       text_of(&later->examples[later->first]));
+	c->has_code |= later->has_code;
+	c->is_unaligned |= later->is_unaligned;
 }
 
 static bool has_terms(const struct scope *s, uint64_t path, char first,
@@ -62,17 +80,27 @@ static bool has_terms(const struct scope *s, uint64_t path, char first,
 	return false;
 }
 
+bool mixture_is_plain(const struct value_mixture *c)
+{
+	bool numbers = c->counts[SCALAR_ZERO] != 0;
+	bool times = c->counts[SCALAR_TIME] != 0;
+
+	if (c->counts[SCALAR_FIGURE] != 0)
+		return false;
+	if (c->counts[SCALAR_STRING] != 0)
+		return !numbers && !times && c->counts[SCALAR_BLANK] == 0;
+	return !numbers || !times;
+}
+
 bool mixture_is_pure(const struct scope *s, uint64_t path)
 {
-	bool numbers = has_terms(s, path, SCALAR_NEGATIVE, SCALAR_POSITIVE);
-	bool times = has_terms(s, path, SCALAR_TIME, SCALAR_TIME);
+	struct value_mixture c;
 
-	if (has_terms(s, path, SCALAR_FIGURE, SCALAR_FIGURE))
-		return false;
-	if (has_terms(s, path, SCALAR_STRING, SCALAR_STRING))
-		return !numbers && !times &&
-		       !has_terms(s, path, SCALAR_BLANK, SCALAR_BLANK);
-	return !numbers || !times;
+	c.counts[SCALAR_ZERO] =
+		has_terms(s, path, SCALAR_NEGATIVE, SCALAR_POSITIVE);
+	for (int type = SCALAR_TIME; type < SCALAR_END; type++)
+		c.counts[type] = has_terms(s, path, (char)type, (char)type);
+	return mixture_is_plain(&c);
 }
 
 int mixture_judge(const struct value_mixture *c, const struct scope *s,

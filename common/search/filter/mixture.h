@@ -24,8 +24,18 @@ struct value_mixture {
 /* `json` is the text that the key was made of. */
 void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 		 uint64_t hit);
+void mixture_join(struct value_mixture *c, const struct value_mixture *later);
 
-/* Whether the terms of an index show that keys are in the order meant. */
+/* Whether that key's type was counted before. */
+static inline bool mixture_has_type(const struct value_mixture *c,
+				    struct slice key)
+{
+	return c->counts[scalar_is_number(key) ? SCALAR_ZERO : *key.data] != 0;
+}
+
+/* Whether keys are in the order meant, however many of each type there are. */
+bool mixture_is_plain(const struct value_mixture *c);
+/* The same from the terms of an index. */
 bool mixture_is_pure(const struct scope *s, uint64_t path);
 
 /* 0: keys are in the order that is meant. MIXTURE_AS_TEXT: strings have to be

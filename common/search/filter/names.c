@@ -114,22 +114,21 @@ static int read_names(struct nearest_name *n, const struct json_values *v)
 	return ++n->values == SCAN_SAMPLE ? ENOUGH : 0;
 }
 
+static int read_hit(void *arg, uint64_t hit)
+{
+	struct nearest_name *n = arg;
+	int r = member_json(n->scope, hit);
+
+	if (r != 0)
+		return r != KV_EDAMAGED ? r : 0;
+	return read_names(n, n->scope->json);
+}
+
 static int read_scanned(void *arg)
 {
 	struct nearest_name *n = arg;
 
-	return read_names(n, &n->scope->scan->json);
-}
-
-static int read_indexed(void *arg, uint64_t hit)
-{
-	struct nearest_name *n = arg;
-	struct json_values own, *json = &own;
-	int r = member_json(n->scope, hit, &json);
-
-	if (r != 0)
-		return r != KV_EDAMAGED ? r : 0;
-	return read_names(n, json);
+	return read_hit(n, n->scope->scan->hit);
 }
 
 static int refuse(const struct scope *s, struct where_word name, size_t within)
@@ -141,7 +140,7 @@ static int refuse(const struct scope *s, struct where_word name, size_t within)
 	char shown[2][KEY_TEXT_MAX];
 	int r = s->scan != NULL
 			? scan_documents(s, &s->scan->sample, read_scanned, &n)
-			: member_visit_all(s, read_indexed, &n);
+			: member_visit_all(s, read_hit, &n);
 
 	key_text(name.text, shown[0]);
 	if (r < 0 || n.distance > within)

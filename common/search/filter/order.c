@@ -10,7 +10,8 @@
  *
  * The order of a member depends on all its values (mixture.h). A scan counts
  * their types as it goes, and starts again in the rare case that its guess was
- * wrong.
+ * wrong. While they are of one type, it does not parse a document that a
+ * glimpse puts after the worst offer.
  */
 #include "search/filter/order.h"
 
@@ -52,6 +53,8 @@ struct ordering {
 	bool has_scalar[WHERE_ORDER_MAX]; /* in a match that was read */
 	struct value_mixture *mixtures;	  /* for each key */
 	bool counts_types;
+	struct slice glimpsed; /* the name, if a scan may dismiss documents */
+	bool has_dismissed;
 	size_t wanted;
 	struct buf offers, values, ranks;
 	struct offer worst; /* at the last cut; its hit is HIT_NONE before */
@@ -240,11 +243,24 @@ static int cut(struct ordering *o)
 	return scope_check(o->scope);
 }
 
+/* In o->room, which has to be checked for failure. */
+static struct slice key_of(struct ordering *o, size_t k, struct slice json)
+{
+	o->room.len = 0;
+	if (o->by.keys[k].as_text && *json.data == '"' && json.len > 2)
+		scalar_of_text(&o->room, slice_of(json.data + 1, json.len - 2),
+			       true);
+	else
+		scalar_of_json(&o->room, json);
+	return scalar_value(buf_slice(&o->room));
+}
+
 /* Sets best->key to the value that sorts first at sort key k. */
-static int read_best(struct ordering *o, struct json_values *v, uint64_t hit,
-		     size_t k, struct best_value *best)
+static int read_best(struct ordering *o, uint64_t hit, size_t k,
+		     struct best_value *best)
 {
 	const struct where_order_key *by = &o->by.keys[k];
+	struct json_values *v = o->scope->json;
 
 	best->key.len = 0;
 	for (json_values_rewind(v); json_values_find(v, o->paths[k]);) {
@@ -253,16 +269,9 @@ static int read_best(struct ordering *o, struct json_values *v, uint64_t hit,
 		if (json_is_container(json))
 			continue;
 		o->has_scalar[k] = true;
-		o->room.len = 0;
-		if (by->as_text && *json.data == '"' && json.len > 2)
-			scalar_of_text(&o->room,
-				       slice_of(json.data + 1, json.len - 2),
-				       true);
-		else
-			scalar_of_json(&o->room, json);
+		key = key_of(o, k, json);
 		if (buf_failed(&o->room))
 			return no_memory();
-		key = scalar_value(buf_slice(&o->room));
 		if (o->counts_types)
 			mixture_add(&o->mixtures[k], key, json, hit);
 		if (*key.data == SCALAR_BLANK ||
@@ -280,14 +289,13 @@ static int read_best(struct ordering *o, struct json_values *v, uint64_t hit,
 static int read_tiebreak(struct ordering *o, uint64_t hit)
 {
 	struct buf *out = &o->tiebreak, *key = &o->further.key;
-	struct json_values own, *json = &own;
-	int r = member_json(o->scope, hit, &json);
+	int r = member_json(o->scope, hit);
 
 	out->len = 0;
 	for (size_t k = 1; k < o->by.n && r == 0; k++) {
 		char flip = o->by.keys[k].descending ? '\377' : '\0';
 
-		r = read_best(o, json, hit, k, &o->further);
+		r = read_best(o, hit, k, &o->further);
 		if (scope_reserve(o->scope, out, 2 * key->len + 3) == NULL)
 			return KV_ENOMEM;
 		if (key->len == 0)
@@ -302,12 +310,29 @@ static int read_tiebreak(struct ordering *o, uint64_t hit)
 	return r;
 }
 
+/* `x` has its key and hit. */
+static int add_offer(struct ordering *o, struct offer x, struct slice value,
+		     struct slice tiebreak)
+{
+	x.at = o->values.len;
+	x.len = value.len;
+	x.tiebreak_len = tiebreak.len;
+	if (scope_reserve(o->scope, &o->offers, sizeof(x)) == NULL ||
+	    scope_reserve(o->scope, &o->values, x.len + x.tiebreak_len + 1) ==
+		    NULL)
+		return KV_ENOMEM;
+	buf_append(&o->offers, &x, sizeof(x));
+	buf_append_slice(&o->values, value);
+	buf_append_slice(&o->values, tiebreak);
+	return o->offers.len / sizeof(x) >= 2 * o->wanted + SPARE_OFFERS
+		       ? cut(o)
+		       : 0;
+}
+
 /* Takes the document out of the set, unless its damage fails the search. */
 static int offer(struct ordering *o, uint32_t doc, struct slice value)
 {
-	struct offer x = {.hit = hit_of(o->part, 0, doc),
-			  .at = o->values.len,
-			  .len = value.len};
+	struct offer x = {.hit = hit_of(o->part, 0, doc)};
 	int order = o->worst.hit == HIT_NONE
 			    ? -1
 			    : compare_values(o->first.descending, value,
@@ -324,23 +349,15 @@ static int offer(struct ordering *o, uint32_t doc, struct slice value)
 	if (r != 0)
 		return 0;
 	o->offered++;
-	x.key = hit_key(o->scope, x.hit);
-	x.tiebreak_len = o->tiebreak.len;
 	if (order == 0 && o->by.n > 1)
 		order = slice_cmp(buf_slice(&o->tiebreak),
 				  tiebreak_of(o, &o->worst));
-	if ((order != 0 ? order : slice_cmp(x.key, o->worst.key)) > 0)
+	if (order > 0)
 		return 0;
-	if (scope_reserve(o->scope, &o->offers, sizeof(x)) == NULL ||
-	    scope_reserve(o->scope, &o->values, x.len + x.tiebreak_len + 1) ==
-		    NULL)
-		return KV_ENOMEM;
-	buf_append(&o->offers, &x, sizeof(x));
-	buf_append_slice(&o->values, value);
-	buf_append_slice(&o->values, buf_slice(&o->tiebreak));
-	return o->offers.len / sizeof(x) >= 2 * o->wanted + SPARE_OFFERS
-		       ? cut(o)
-		       : 0;
+	x.key = hit_key(o->scope, x.hit);
+	return order == 0 && slice_cmp(x.key, o->worst.key) > 0
+		       ? 0
+		       : add_offer(o, x, value, buf_slice(&o->tiebreak));
 }
 
 /* ---- parts ---- */
@@ -349,11 +366,10 @@ static int offer_read(void *arg, uint32_t doc)
 {
 	struct ordering *o = arg;
 	uint64_t hit = hit_of(o->part, 0, doc);
-	struct json_values own, *json = &own;
-	int r = member_json(o->scope, hit, &json);
+	int r = member_json(o->scope, hit);
 
 	if (r == 0)
-		r = read_best(o, json, hit, 0, &o->first);
+		r = read_best(o, hit, 0, &o->first);
 	return r != 0 ? r : offer(o, doc, buf_slice(&o->first.key));
 }
 
@@ -444,11 +460,10 @@ static int count_doc(void *arg, uint32_t doc)
 {
 	struct ordering *o = arg;
 	uint64_t hit = hit_of(o->part, 0, doc);
-	struct json_values own, *json = &own;
-	int r = member_json(o->scope, hit, &json);
+	int r = member_json(o->scope, hit);
 
 	for (size_t k = 0; k < o->by.n && r == 0; k++)
-		r = read_best(o, json, hit, k, &o->further);
+		r = read_best(o, hit, k, &o->further);
 	return r != KV_EDAMAGED ? r : 0;
 }
 
@@ -470,21 +485,109 @@ static int offer_indexed(struct ordering *o)
 	return r;
 }
 
+static bool is_after_worst(void *arg, struct slice json)
+{
+	struct ordering *o = arg;
+	struct slice key = key_of(o, 0, json);
+
+	return !buf_failed(&o->room) && mixture_has_type(o->mixtures, key) &&
+	       compare_values(o->first.descending, key,
+			      value_of(o, &o->worst)) > 0;
+}
+
+static int offer_current(void *state)
+{
+	struct ordering *o = state;
+	uint64_t hit = o->scope->scan->hit;
+
+	if (o->worst.len != 0 && mixture_is_plain(o->mixtures) &&
+	    json_glimpse(o->scope->scan->value, o->glimpsed, is_after_worst,
+			 o)) {
+		o->has_dismissed = true;
+		return 0;
+	}
+	o->part = (unsigned)(hit >> 32);
+	return o->by.n != 0 ? offer_read(o, (uint32_t)hit)
+			    : offer_with_key(o, (uint32_t)hit);
+}
+
+static void free_lane(void *forked)
+{
+	ordering_release(forked);
+	free(forked);
+}
+
+static void *fork_lane(const void *state, const struct scope *lane)
+{
+	const struct ordering *from = state;
+	struct ordering *o = malloc(sizeof(*o));
+
+	if (o == NULL)
+		return NULL;
+	*o = (struct ordering){
+		.scope = lane,
+		.by = from->by,
+		.mixtures = calloc(from->by.n + 1, sizeof(*o->mixtures)),
+		.counts_types = from->counts_types,
+		.glimpsed = from->glimpsed,
+		.wanted = from->wanted,
+		.worst.hit = HIT_NONE,
+		.first.descending = from->first.descending,
+	};
+	memcpy(o->paths, from->paths, sizeof(o->paths));
+	if (o->mixtures != NULL)
+		return o;
+	free(o);
+	return NULL;
+}
+
+static int join_lane(void *state, void *forked)
+{
+	struct ordering *o = state, *lane = forked;
+	size_t n;
+	const struct offer *list = offers_of(lane, &n);
+	int r = 0;
+
+	o->has_dismissed |= lane->has_dismissed;
+	for (size_t k = 0; k < o->by.n; k++) {
+		o->has_scalar[k] |= lane->has_scalar[k];
+		mixture_join(&o->mixtures[k], &lane->mixtures[k]);
+	}
+	for (size_t i = 0; i < n && r == 0; i++)
+		r = add_offer(o, list[i], value_of(lane, &list[i]),
+			      tiebreak_of(lane, &list[i]));
+	buf_release(&lane->offers);
+	buf_release(&lane->values);
+	return r;
+}
+
+static int offer_anew(struct ordering *o)
+{
+	static const struct lane_ops ops = {offer_current, fork_lane, join_lane,
+					    free_lane};
+	int r;
+
+	o->offers.len = o->values.len = 0;
+	o->worst = (struct offer){.hit = HIT_NONE};
+	memset(o->mixtures, 0, o->by.n * sizeof(*o->mixtures));
+	r = select_scan(o->scope, &ops, o);
+	o->glimpsed.len = 0;
+	return r;
+}
+
 static int offer_scanned(struct ordering *o)
 {
 	int r;
 
-	if (o->by.n == 0)
-		return select_scan(o->scope, &o->part, offer_with_key, o);
 	o->counts_types = true;
-	r = select_scan(o->scope, &o->part, offer_read, o);
+	if (o->by.n == 1 && o->scope->query->nwhere == 0)
+		o->glimpsed = member_last_name(o->by.keys[0].path);
+	r = offer_anew(o);
+	if (r == 0 && o->has_dismissed && !mixture_is_plain(o->mixtures))
+		r = offer_anew(o);
 	if (r == 0)
 		r = judge(o);
-	if (r != MIXTURE_AS_TEXT)
-		return r;
-	o->offers.len = o->values.len = 0;
-	o->worst.hit = HIT_NONE;
-	return select_scan(o->scope, &o->part, offer_read, o);
+	return r != MIXTURE_AS_TEXT ? r : offer_anew(o);
 }
 
 /* ---- the result ---- */

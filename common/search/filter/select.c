@@ -1,7 +1,8 @@
 /*
  * select.c - see select.h.
  *
- * test_document() decides every match. Without an index it gets each document.
+ * test_document() decides every match. Without an index it gets each document
+ * that a glimpse at its bytes does not dismiss.
  *
  * With one, the conditions narrow a set in each part, the cheapest first. A
  * document that its terms do not decide stays in the set as a suspect, and is
@@ -34,9 +35,8 @@ struct selecting {
 	struct doc_set found, suspects;
 
 	/* Of a scan. */
-	unsigned *scan_part;
-	int (*fn)(void *arg, uint32_t doc);
-	void *arg;
+	const struct lane_ops *ops;
+	void *state;
 };
 
 /* Release it in any case. */
@@ -54,16 +54,21 @@ static int selecting_init(struct selecting *x, const struct scope *s)
 	return r;
 }
 
+/* The conditions of a lane are copies. */
+static void selecting_release(struct selecting *x)
+{
+	for (size_t i = 0; i < x->n && x->scope->parent == NULL; i++)
+		condition_release(&x->conditions[i]);
+	free(x->conditions);
+	buf_release(&x->room);
+}
+
 /* Returns `r`, or else what the conditions conclude. */
 static int selecting_end(struct selecting *x, int r)
 {
-	for (size_t i = 0; i < x->n; i++) {
-		if (r == 0)
-			r = condition_conclude(&x->conditions[i], x->scope);
-		condition_release(&x->conditions[i]);
-	}
-	free(x->conditions);
-	buf_release(&x->room);
+	for (size_t i = 0; i < x->n && r == 0; i++)
+		r = condition_conclude(&x->conditions[i], x->scope);
+	selecting_release(x);
 	return r;
 }
 
@@ -71,8 +76,7 @@ static int selecting_end(struct selecting *x, int r)
 
 /* PASSES, 0 or an error. A value that cannot be compared matters only if the
  * other conditions leave the answer to it. */
-static int test_document(struct selecting *x, struct json_values *v,
-			 uint64_t hit)
+static int test_document(struct selecting *x, uint64_t hit)
 {
 	const struct search_query *q = x->scope->query;
 	const struct condition *doubted = NULL, *candidate = NULL;
@@ -84,8 +88,8 @@ static int test_document(struct selecting *x, struct json_values *v,
 
 		if ((all != TRUTH_NO && any != TRUTH_YES) ||
 		    !condition_is_settled(c)) {
-			enum truth truth =
-				condition_test(c, v, &x->room, &text);
+			enum truth truth = condition_test(c, x->scope->json,
+							  &x->room, &text);
 
 			any = MAX(any, truth);
 			if (truth == TRUTH_UNKNOWN)
@@ -112,14 +116,13 @@ static int remove_unless_passing(void *arg, uint32_t doc)
 {
 	struct selecting *x = arg;
 	uint64_t hit = hit_of(x->part, 0, doc);
-	struct json_values own, *json = &own;
 	struct filter f;
 	int r = 0;
 
 	if (filter_open(&f, x->scope, x->part, doc >> 16) &&
 	    filter_has(&f, doc & 0xffff) &&
-	    (r = member_json(x->scope, hit, &json)) == 0)
-		r = test_document(x, json, hit);
+	    (r = member_json(x->scope, hit)) == 0)
+		r = test_document(x, hit);
 	if (r == 0)
 		doc_set_remove(x->set, doc);
 	return r != PASSES ? r : 0;
@@ -421,33 +424,155 @@ uint64_t select_count(const struct scope *s)
 
 /* ---- without an index ---- */
 
-static int filter_document(void *arg)
+/* True only if test_document() would return 0, and learn nothing. */
+static bool is_dismissed(struct selecting *x, struct slice value)
 {
-	struct selecting *x = arg;
-	struct log_scan *scan = x->scope->scan;
-	int r = test_document(x, &scan->json, scan->hit);
+	bool fails = false, all_fail = true; /* of the current alternatives */
 
+	for (size_t i = 0; i < x->n; i++) {
+		struct condition *c = &x->conditions[i];
+		bool is_settled = condition_is_settled(c);
+
+		if ((!is_settled || (!fails && all_fail)) &&
+		    !condition_dismisses(c, value, &x->room)) {
+			if (!is_settled)
+				return false;
+			all_fail = false;
+		}
+		if (search_is_alternative(x->scope->query, i + 1))
+			continue;
+		fails |= all_fail;
+		all_fail = true;
+	}
+	return fails;
+}
+
+static int filter_document(void *state)
+{
+	struct selecting *x = state;
+	struct log_scan *scan = x->scope->scan;
+	int r;
+
+	if (is_dismissed(x, scan->value) || !scan_is_document(scan))
+		return 0;
+	r = x->n != 0 ? member_json(x->scope, scan->hit) : 0;
+	if (r == 0)
+		r = test_document(x, scan->hit);
 	if (r != PASSES)
 		return r;
 	scan->count++;
-	if (x->fn == NULL)
-		return 0;
-	*x->scan_part = (unsigned)(scan->hit >> 32);
-	return x->fn(x->arg, (uint32_t)scan->hit);
+	return x->ops != NULL ? x->ops->visit(x->state) : 0;
 }
 
-int select_scan(const struct scope *s, unsigned *part,
-		int (*fn)(void *arg, uint32_t doc), void *arg)
+static void free_lane(void *forked)
 {
+	struct selecting *x = forked;
+
+	if (x->state != NULL)
+		x->ops->free(x->state);
+	selecting_release(x);
+	free(x);
+}
+
+static void *fork_lane(const void *state, const struct scope *lane)
+{
+	const struct selecting *from = state;
+	struct selecting *x = malloc(sizeof(*x));
+
+	if (x == NULL)
+		return NULL;
+	*x = (struct selecting){
+		.scope = lane,
+		.conditions = calloc(from->n + 1, sizeof(*x->conditions)),
+		.n = from->n,
+		.ops = from->ops,
+		.state = from->ops != NULL ? from->ops->fork(from->state, lane)
+					   : NULL,
+	};
+	if (x->conditions == NULL || (x->ops != NULL && x->state == NULL)) {
+		free_lane(x);
+		return NULL;
+	}
+	memcpy(x->conditions, from->conditions, x->n * sizeof(*x->conditions));
+	return x;
+}
+
+static int join_lane(void *state, void *forked)
+{
+	struct selecting *x = state, *lane = forked;
+
+	for (size_t i = 0; i < x->n; i++)
+		condition_join(&x->conditions[i], &lane->conditions[i]);
+	return x->ops != NULL ? x->ops->join(x->state, lane->state) : 0;
+}
+
+int select_scan(const struct scope *s, const struct lane_ops *ops, void *state)
+{
+	static const struct lane_ops filter = {filter_document, fork_lane,
+					       join_lane, free_lane};
 	struct selecting x;
 	int r = selecting_init(&x, s);
 
-	x.scan_part = part;
-	x.fn = fn;
-	x.arg = arg;
+	x.ops = ops;
+	x.state = state;
 	s->scan->count = 0;
 	s->scan->is_counted = true;
 	if (r == 0)
-		r = scan_documents(s, NULL, filter_document, &x);
+		r = lanes_scan(s, &filter, &x);
 	return selecting_end(&x, r);
+}
+
+/* ---- single values ---- */
+
+struct row_filter {
+	struct scope scope;
+	struct log_scan scan;
+	struct selecting selecting;
+	struct json_values json;
+};
+
+struct row_filter *row_filter_new(const struct search_query *q)
+{
+	struct row_filter *f = calloc(1, sizeof(*f));
+	bool is_usable;
+
+	if (f == NULL)
+		return NULL;
+	f->scope.query = q;
+	f->scope.scan = &f->scan;
+	f->scope.json = &f->json;
+	is_usable = selecting_init(&f->selecting, &f->scope) == 0;
+	for (size_t i = 0; i < f->selecting.n; i++) /* see member_resolve() */
+		is_usable &= !f->selecting.conditions[i].name.has_quoted_names;
+	if (is_usable)
+		return f;
+	row_filter_free(f);
+	return NULL;
+}
+
+void row_filter_free(struct row_filter *f)
+{
+	selecting_release(&f->selecting);
+	free(f);
+}
+
+int row_filter_test(struct row_filter *f, const struct item *item)
+{
+	int r;
+
+	if (!query_has_key(f->scope.query, item->key))
+		return 0;
+	f->scan = (struct log_scan){.key = item->key,
+				    .value = item->value,
+				    .has_vector = item->vector.len != 0};
+	r = filter_document(&f->selecting);
+	return r != 0 ? r : (int)f->scan.count;
+}
+
+bool row_filter_is_settled(const struct row_filter *f)
+{
+	for (size_t i = 0; i < f->selecting.n; i++)
+		if (!condition_is_settled(&f->selecting.conditions[i]))
+			return false;
+	return true;
 }

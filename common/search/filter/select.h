@@ -4,7 +4,7 @@
 #ifndef SEARCH_SELECT_H
 #define SEARCH_SELECT_H
 
-#include "search/query/log_scan.h"
+#include "search/query/lanes.h"
 
 /* Sets s->selected, where some may be dead. KV_ENOMEM, the error of
  * scope_check(), KV_EDATA: a condition cannot be decided, or KV_EDAMAGED: a
@@ -16,10 +16,20 @@ void select_release(struct scope *s);
 void select_results(const struct scope *s);
 uint64_t select_count(const struct scope *s);
 
-/* Instead of a selection, where s->scan is set: counts the results, and passes
- * each to `fn` after setting *part. Both may be NULL. KV_EDATA, or the
- * errors of scan_documents(). */
-MUST_CHECK int select_scan(const struct scope *s, unsigned *part,
-			   int (*fn)(void *arg, uint32_t doc), void *arg);
+/* Instead of a selection, where s->scan is set: counts the results, and visits
+ * each unless `ops` is NULL. KV_EDATA, or the errors of scan_documents(). */
+MUST_CHECK int select_scan(const struct scope *s, const struct lane_ops *ops,
+			   void *state);
+
+/* The same test for values that come from elsewhere. */
+struct row_filter;
+
+/* NULL: out of memory, or its conditions need a pass over the log. */
+struct row_filter *row_filter_new(const struct search_query *q);
+void row_filter_free(struct row_filter *f);
+/* 1 if the string is a result, 0, or an error. */
+MUST_CHECK int row_filter_test(struct row_filter *f, const struct item *item);
+/* Whether further values can no longer show a condition to be a mistake. */
+bool row_filter_is_settled(const struct row_filter *f);
 
 #endif

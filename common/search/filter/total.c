@@ -156,14 +156,19 @@ static int add_value(struct totalling *t, struct slice json)
 	return 0;
 }
 
+static void clear_current(struct totalling *t)
+{
+	t->sum.summed = t->sum.skipped = 0;
+	for (int i = t->sum.from; i < t->sum.to; i++)
+		*limb(t, &t->sum, i) = 0;
+}
+
 int total_read(struct totalling *t, uint64_t hit, struct json_values *v)
 {
 	int r = 0;
 
 	t->hit = hit;
-	t->sum.summed = t->sum.skipped = 0;
-	for (int i = t->sum.from; i < t->sum.to; i++)
-		*limb(t, &t->sum, i) = 0;
+	clear_current(t);
 	for (json_values_rewind(v); r == 0 && json_values_find(v, t->path);) {
 		t->has_member = true;
 		if (*v->text.data != '[')
@@ -195,6 +200,21 @@ int total_add(struct totalling *t, size_t group)
 	for (int i = t->sum.from; i < t->sum.to && r == 0; i++)
 		if (*limb(t, &t->sum, i) != 0)
 			r = add_limb(t, sum, i, *limb(t, &t->sum, i));
+	return r;
+}
+
+int total_take(struct totalling *t, struct totalling *from, size_t group)
+{
+	const struct exact_sum *sum = sum_of(from, group);
+	int r = 0;
+
+	if (sum == NULL)
+		return KV_ENOMEM;
+	clear_current(t);
+	t->sum.summed = sum->summed;
+	t->sum.skipped = sum->skipped;
+	for (int i = sum->from; i < sum->to && r == 0; i++)
+		r = add_limb(t, &t->sum, i, *limb(from, sum, i));
 	return r;
 }
 

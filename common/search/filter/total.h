@@ -31,6 +31,9 @@ MUST_CHECK int total_read(struct totalling *t, uint64_t hit,
 			  struct json_values *v);
 /* Adds that document to a group. KV_ENOMEM. */
 MUST_CHECK int total_add(struct totalling *t, size_t group);
+/* Makes a group of another totalling the current document. KV_ENOMEM. */
+MUST_CHECK int total_take(struct totalling *t, struct totalling *from,
+			  size_t group);
 /* Appends the sum of a group to a->snippets, and describes it in `text`, except
  * for its address. KV_ETOOBIG, KV_ENOMEM. */
 MUST_CHECK int total_write(struct totalling *t, size_t group, struct answer *a,

@@ -42,7 +42,9 @@ struct builder {
 	struct buf extents, docs, holes; /* arrays of the structs */
 	uint32_t ndocs, extent_first;
 	uint64_t weight, left_out;
-	unsigned flags; /* of the part */
+	uint64_t wants;
+	uint64_t flags; /* of the part */
+	struct json_values *json;
 	struct buf key; /* of a JSON scalar */
 
 	struct hash_index index; /* of `words` */
@@ -54,18 +56,23 @@ struct builder {
 };
 
 int builder_new(struct builder **out, const struct part_setup *setup,
-		const struct log_view *view)
+		const struct log_view *view, uint64_t wants)
 {
 	struct builder *b = calloc(1, sizeof(*b));
 	int r;
 
 	if (b == NULL)
 		return no_memory();
-	r = stemmer_new(&b->stemmer, setup->language);
+	b->json = malloc(sizeof(*b->json));
+	r = b->json != NULL ? stemmer_new(&b->stemmer, setup->language)
+			    : no_memory();
 	if (r != 0) {
-		free(b);
+		builder_free(b);
 		return r;
 	}
+	json_values_init(b->json);
+	b->wants = wants;
+	b->flags = ~wants & INDEX_WORDS;
 	b->setup = setup;
 	b->view = view;
 	*out = b;
@@ -83,14 +90,10 @@ void builder_free(struct builder *b)
 	buf_release(&b->text);
 	buf_release(&b->key);
 	hash_index_release(&b->index);
+	free(b->json);
 	free(b->words);
 	free(b->tokens);
 	free(b);
-}
-
-void builder_want_values(struct builder *b)
-{
-	b->flags |= PART_HAS_VALUES;
 }
 
 bool builder_is_full(const struct builder *b)
@@ -239,23 +242,23 @@ static bool add_value(struct builder *b, uint64_t path, struct slice key,
 /* False: out of memory. */
 static bool add_values(struct builder *b, struct slice json)
 {
-	struct json_values v;
+	struct json_values *v = b->json;
 
-	json_values_begin(&v, json);
-	while (json_values_next(&v)) {
-		if (!(b->flags & PART_HAS_VALUES)) {
-			b->flags |= PART_LACKS_VALUES;
-			break;
-		}
-		if (!slice_eq(v.text, slice_str("\"\"")) &&
-		    !add_value(b, v.path, slice_str(""), 2))
+	if ((b->wants & INDEX_MEMBERS) == 0 && (b->flags & PART_HAS_JSON) != 0)
+		return true;
+	for (json_values_open(v, json); json_values_next(v);) {
+		b->flags |= PART_HAS_JSON | (~b->wants & INDEX_MEMBERS);
+		if ((b->wants & index_member(v->path)) == 0)
+			continue;
+		if (!slice_eq(v->text, slice_str("\"\"")) &&
+		    !add_value(b, v->path, slice_str(""), 2))
 			return false;
-		if (json_is_container(v.text))
+		if (json_is_container(v->text))
 			continue;
 		b->key.len = 0;
-		scalar_of_json(&b->key, v.text);
+		scalar_of_json(&b->key, v->text);
 		if (buf_failed(&b->key) ||
-		    !add_value(b, v.path, buf_slice(&b->key), 1))
+		    !add_value(b, v->path, buf_slice(&b->key), 1))
 			return false;
 	}
 	return true;
@@ -315,9 +318,13 @@ int builder_add(struct builder *b, const struct stored_item *item,
 			return 0;
 		text.len = 0;
 	}
-	words_begin_value(&w, text, b->stemmer);
-	ok = add_words(b, &w, &doc.words) &&
-	     (!w.escaped || add_values(b, text));
+	if (b->wants & INDEX_WORDS) {
+		words_begin_value(&w, text, b->stemmer);
+		ok = add_words(b, &w, &doc.words) &&
+		     (!w.escaped || add_values(b, text));
+	} else {
+		ok = add_values(b, text);
+	}
 	if (!ok)
 		return cannot_index(b, item);
 	doc.scale = end_doc(b, first_token);

@@ -10,13 +10,11 @@
 
 struct builder;
 
-/* The view must stay open until the builder is finished. KV_ENOMEM. */
+/* The view must stay open until the builder is finished. `wants` has
+ * INDEX_WORDS and index_member() bits. KV_ENOMEM. */
 MUST_CHECK int builder_new(struct builder **out, const struct part_setup *setup,
-			   const struct log_view *view);
+			   const struct log_view *view, uint64_t wants);
 void builder_free(struct builder *b); /* NULL is allowed */
-
-/* Before the first item: also index what filters need. */
-void builder_want_values(struct builder *b);
 
 bool builder_is_full(const struct builder *b);
 

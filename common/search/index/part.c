@@ -124,7 +124,7 @@ static int take_directory(struct part *p, struct source *s)
 	for (uint32_t i = 0; i < p->nchunks; i++)
 		take_chunk(s, p, &p->chunks[i]);
 	if (s->at != s->end) /* those of 0.3.0 end here */
-		p->flags = take_32(s);
+		p->flags = take(s, UINT64_MAX);
 	return s->bad || p->nchunks >= CHUNK_DOCS ||
 			       (p->nextents == 0 && p->nchunks != 0)
 		       ? KV_EDAMAGED

@@ -75,10 +75,19 @@ struct chunk {
 	struct region attached[ATTACHMENTS];
 };
 
-enum part_flags {
-	PART_HAS_VALUES = 1,   /* some was indexed for filters: see values.h */
-	PART_LACKS_VALUES = 2, /* some JSON was not */
-};
+/* What a part can index: the words, and the values of members (values.h).
+ * Members whose paths share a bit are indexed together. */
+#define INDEX_WORDS UINT64_C(1)
+#define INDEX_MEMBERS (~UINT64_C(3))
+
+static inline uint64_t index_member(uint64_t path)
+{
+	return UINT64_C(4) << path % 62;
+}
+
+/* The flags of a part are what it lacks of those. One without this flag has
+ * no value with members, and so lacks none. */
+#define PART_HAS_JSON UINT64_C(2)
 
 struct alive;
 
@@ -91,7 +100,7 @@ struct part {
 	uint64_t store_id;
 	struct slice signature;	    /* how values were turned into terms */
 	struct slice attached_with; /* how the attachments were made */
-	unsigned flags;
+	uint64_t flags;
 	uint64_t docs, words, terms;
 	struct region blocks; /* the dictionary's block index */
 	struct extent *extents;

@@ -53,7 +53,7 @@ enum { WRITER_COLUMNS = 7 };
 struct writer {
 	int result;
 	const struct part_setup *setup;
-	unsigned flags; /* of the part; the caller sets them */
+	uint64_t flags; /* of the part; the caller sets them */
 	struct output output;
 	struct buf extents, chunks, holes; /* arrays of the structs */
 

@@ -5,6 +5,8 @@
 
 #include "search/text/snippet.h"
 
+#include <sys/param.h>
+
 /* With more results than this, the disk reads this many values ahead. */
 #define AHEAD 32u
 
@@ -111,9 +113,11 @@ static int read_texts(struct answer *a, const struct scope *s,
 		if (i % AHEAD == 0 && n > 1 && announce(s, list[i].hit))
 			for (size_t j = i + 1; j < n && j < i + AHEAD; j++)
 				announce(s, list[j].hit);
-		if (i + AHEAD / 2 < n) {
-			hit_prefetch(s, list[i + AHEAD / 2].hit);
-			item_prefetch(s, list[i + AHEAD / 4].hit);
+		for (size_t j = i; i % AHEAD == 0 && j < MIN(i + AHEAD, n);
+		     j++) {
+			if (s->scan == NULL && j + AHEAD < n)
+				hit_prefetch(s, list[j + AHEAD].hit);
+			item_prefetch(s, list[j].hit);
 		}
 		r = read_text(a, s, list[i].hit, a->result.hits[i].key, shown,
 			      &texts[i]);
@@ -143,8 +147,8 @@ int answer_best(struct answer *a, struct top *top, const struct expr *shown)
 	top_sort(top);
 	list = top->list + (top->n - n);
 	for (size_t i = 0; i < n; i++) {
-		if (i + AHEAD < n)
-			hit_prefetch(s, list[i + AHEAD].hit);
+		for (size_t j = i; i % AHEAD == 0 && j < MIN(i + AHEAD, n); j++)
+			hit_prefetch(s, list[j].hit);
 		a->result.hits[i] = (struct search_hit){
 			.key = hit_key(s, list[i].hit),
 			.score = list[i].score,

@@ -33,12 +33,17 @@ bool index_wants_item(struct slice prefixes, const struct stored_item *item)
 	       index_wants_key(prefixes, item->key);
 }
 
+bool scan_is_document(const struct log_scan *scan)
+{
+	return scan->has_vector || text_is_searchable(scan->value);
+}
+
 #define FOUND 1
 
-/* Makes a live item the current document: FOUND, 0 if it is none, or an error.
+/* Makes a live item the current one: FOUND, 0 if it is not wanted, or an error.
  */
-static int open_document(const struct scope *s, unsigned slot, uint64_t offset,
-			 struct stored_item *item)
+static inline int open_document(const struct scope *s, unsigned slot,
+				uint64_t offset, struct stored_item *item)
 {
 	struct log_scan *scan = s->scan;
 	int r = scope_check(s);
@@ -46,17 +51,15 @@ static int open_document(const struct scope *s, unsigned slot, uint64_t offset,
 	if (r != 0 || !index_wants_item(scan->prefixes, item) ||
 	    !query_has_key(s->query, item->key))
 		return r;
-	r = view_value(&s->view->segments[slot], item);
+	if (item->flags & (ITEM_TYPED | ITEM_COMPRESSED))
+		r = view_value(&s->view->segments[slot], item);
 	if (r != 0)
 		return r == KV_EDAMAGED ? scope_cannot_read(s, item->key) : r;
-	if (!text_is_searchable(item->value)) {
-		if (item->vector.len == 0)
-			return 0;
-		item->value.len = 0;
-	}
 	scan->hit = hit_of(slot, 0, (uint32_t)(offset / 8));
 	scan->key = item->key;
-	(void)json_values_open(&scan->json, item->value);
+	scan->value = item->value;
+	scan->has_vector = item->vector.len != 0;
+	scan->is_open = false;
 	return FOUND;
 }
 
@@ -79,8 +82,9 @@ static int check_skipped(const struct scope *s,
 	return 0;
 }
 
-static int read_range(const struct scope *s, struct scan_range range,
-		      int (*fn)(void *arg), void *arg)
+__attribute__((flatten)) int scan_range(const struct scope *s,
+					struct scan_range range,
+					int (*fn)(void *arg), void *arg)
 {
 	const struct view_segment *vs = &s->view->segments[range.slot];
 	struct buf *sample = &s->scan->sample;
@@ -89,15 +93,20 @@ static int read_range(const struct scope *s, struct scan_range range,
 	uint64_t offset;
 	int r = 0;
 
-	view_reader_begin(&reader, vs, range.from, 0, range.to);
+	if (range.is_inside)
+		view_reader_begin_inside(&reader, vs, range.from, range.to);
+	else
+		view_reader_begin(&reader, vs, range.from, 0, range.to);
 	while (r == 0 && reader.at < reader.to) {
 		bool found = view_reader_next(&reader, &item, &offset);
 
 		if (found && reader.at + AHEAD < vs->durable)
 			slice_prefetch(
 				slice_of(vs->base + offset + AHEAD, item.size));
-		if (reader.skipped_to != 0)
+		if (reader.skipped_to != 0) {
+			s->scan->has_skipped = true;
 			r = check_skipped(s, &reader);
+		}
 		if (r == 0 && found && view_is_live(vs, offset))
 			r = open_document(s, range.slot, offset, &item);
 		if (r == FOUND && sample->len < SCAN_SAMPLE * sizeof(uint64_t))
@@ -105,6 +114,8 @@ static int read_range(const struct scope *s, struct scan_range range,
 		if (r == FOUND)
 			r = fn(arg);
 	}
+	s->scan->hit = HIT_NONE;
+	s->scan->stopped_at = reader.at;
 	return r;
 }
 
@@ -129,7 +140,6 @@ int scan_documents(const struct scope *s, const struct buf *hits,
 				: s->scan->ranges.len / sizeof(*ranges);
 	int r = 0;
 
-	s->scan->passes += hits == NULL;
 	if (hits == NULL)
 		buf_release(&s->scan->sample);
 	for (size_t i = 0; i < n && r == 0; i++)
@@ -137,7 +147,7 @@ int scan_documents(const struct scope *s, const struct buf *hits,
 					    ((const uint64_t *)(const void *)
 						     hits->data)[i],
 					    fn, arg)
-				 : read_range(s, ranges[i], fn, arg);
+				 : scan_range(s, ranges[i], fn, arg);
 	s->scan->hit = HIT_NONE;
 	return r;
 }

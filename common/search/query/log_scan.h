@@ -14,18 +14,19 @@
 
 struct scan_range {
 	unsigned slot;
+	bool is_inside; /* `from` may be an item in a record */
 	uint64_t from, to;
 };
 
 struct log_scan {
 	struct slice prefixes; /* see index_wants_key() */
 	struct buf ranges;
-	unsigned passes; /* over them */
 
-	/* The current document; HIT_NONE outside a visit. */
+	/* The current item; HIT_NONE outside a visit. */
 	uint64_t hit;
-	struct slice key;
-	struct json_values json;
+	struct slice key, value;
+	bool has_vector;
+	bool is_open; /* in scope.json */
 
 	/* What select_scan() has found. */
 	bool is_counted; /* `count` is that of the current query */
@@ -33,16 +34,26 @@ struct log_scan {
 
 	/* The first documents of the last pass. */
 	struct buf sample;
+
+	uint64_t stopped_at; /* the reader of the last range */
+	bool has_skipped;    /* bytes that it could not read */
 };
 
 /* `prefixes` are those of search_options, each after its length (8). */
 bool index_wants_key(struct slice prefixes, struct slice key);
 bool index_wants_item(struct slice prefixes, const struct stored_item *item);
 
-/* Calls `fn` for each document that the query may see, or only for `hits`
+/* Whether an index would have the current item. */
+bool scan_is_document(const struct log_scan *scan);
+
+/* Calls `fn` for each item that the query may see, or only for `hits`
  * unless that is NULL. Returns its first result other than 0, KV_ENOMEM, or the
  * error of scope_cannot_read() or scope_check(). */
 MUST_CHECK int scan_documents(const struct scope *s, const struct buf *hits,
 			      int (*fn)(void *arg), void *arg);
+
+/* The same for one range, as part of a pass. */
+MUST_CHECK int scan_range(const struct scope *s, struct scan_range range,
+			  int (*fn)(void *arg), void *arg);
 
 #endif

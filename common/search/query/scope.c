@@ -5,7 +5,6 @@
 
 #include "base/algo/prefetch.h"
 #include "search/query/log_scan.h"
-#include "txn/rights.h"
 
 void *scope_reserve(const struct scope *s, struct buf *b, size_t more)
 {
@@ -41,13 +40,6 @@ bool filter_open(struct filter *f, const struct scope *s, unsigned part,
 			   : NULL;
 	return live_open(&f->live, s->parts[part], chunk, s->view,
 			 s->alive[part]);
-}
-
-bool query_has_key(const struct search_query *q, struct slice key)
-{
-	return slice_has_prefix(key, q->prefix) &&
-	       (!key_has_database(key) || key_has_database(q->prefix)) &&
-	       (q->rights == NULL || rights_allow(q->rights, RIGHT_READ, key));
 }
 
 bool filter_has_key(const struct filter *f, uint32_t doc)

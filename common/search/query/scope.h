@@ -8,7 +8,9 @@
 #include "search/index/live.h"
 #include "search/query/doc_set.h"
 #include "txn/query.h"
+#include "txn/rights.h"
 
+struct json_values;
 struct log_scan;
 struct stemmer;
 
@@ -19,11 +21,13 @@ struct scope {
 	struct alive **alive;	  /* for each part; or NULL there */
 	struct doc_set *selected; /* for each part; NULL: all (select.h) */
 	unsigned nparts;
-	struct log_scan *scan; /* instead of parts (log_scan.h); or NULL */
-	uint64_t docs, words;  /* in all parts, dead documents included */
+	struct log_scan *scan;	  /* instead of parts (log_scan.h); or NULL */
+	struct json_values *json; /* for filters: the last value read */
+	uint64_t docs, words;	  /* in all parts, dead documents included */
 	struct stemmer *stemmer;
 	struct memory_budget *budget; /* or NULL */
 	atomic_bool cancelled;
+	const struct scope *parent; /* of a lane (lanes.h); or NULL */
 };
 
 /* A hit is a document of a part. Of equal scores, the lower hit comes first. */
@@ -38,7 +42,10 @@ static inline uint64_t hit_of(unsigned part, uint32_t chunk, uint32_t doc)
  */
 static inline int scope_check(const struct scope *s)
 {
-	return atomic_load_explicit(&s->cancelled, memory_order_relaxed)
+	return atomic_load_explicit(&s->cancelled, memory_order_relaxed) ||
+			       (s->parent != NULL &&
+				atomic_load_explicit(&s->parent->cancelled,
+						     memory_order_relaxed))
 		       ? err_set(KV_EUNAVAILABLE, "the search was cancelled")
 		       : 0;
 }
@@ -47,7 +54,12 @@ static inline int scope_check(const struct scope *s)
 void *scope_reserve(const struct scope *s, struct buf *b, size_t more);
 
 /* Whether the query's prefix and rights let the key be a result. */
-bool query_has_key(const struct search_query *q, struct slice key);
+static inline bool query_has_key(const struct search_query *q, struct slice key)
+{
+	return slice_has_prefix(key, q->prefix) &&
+	       (!key_has_database(key) || key_has_database(q->prefix)) &&
+	       (q->rights == NULL || rights_allow(q->rights, RIGHT_READ, key));
+}
 
 /* The answer depends on a value that is damaged: KV_EDAMAGED, or 0 if the query
  * skips those. The key is empty if it is not known. */

@@ -24,33 +24,6 @@ bool json_scan_separates(const char *at, const char *end)
 	return quote && closes;
 }
 
-size_t json_scan_flat(struct slice value, struct json_flat_member *members)
-{
-	const char *at = value.data, *end = at + value.len;
-	char before = '{';
-	size_t n = 0;
-
-	for (; end - at > 2 && at[0] == before && at[1] == '"' &&
-	       n < JSON_FLAT_MAX;
-	     before = ',') {
-		uint64_t hash = FNV_BASIS;
-		const char *from;
-
-		for (at += 2; at < end && *at != '"' && *at != '\\'; at++)
-			hash = fnv_add(hash, *at);
-		if (end - at < 4 || at[0] != '"' || at[1] != ':')
-			return 0;
-		from = at + 2;
-		at = *from == '"' ? json_skip_string(from, end, NULL)
-				  : json_skip_literal(from, end, NULL);
-		if (at == NULL)
-			return 0;
-		members[n++] = (struct json_flat_member){
-			hash, slice_of(from, (size_t)(at - from))};
-	}
-	return end - at == 1 && *at == '}' ? n : 0;
-}
-
 bool json_scan_valid(struct slice value)
 {
 	const char *at = value.data, *end = value.data + value.len;

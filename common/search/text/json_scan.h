@@ -22,16 +22,6 @@
  * order mark, NaN, Infinity and control characters in strings are accepted. */
 bool json_scan_valid(struct slice value);
 
-#define JSON_FLAT_MAX 64u
-struct json_flat_member {
-	uint64_t path; /* see json_values.h */
-	struct slice text;
-};
-
-/* Validates and splits an object of scalars without white space, such as a row
- * of a sheet, in one pass. Returns its members' number, or 0 for other text. */
-size_t json_scan_flat(struct slice value, struct json_flat_member *members);
-
 /* Whether the punctuation between two words of JSON ends a value and begins or
  * ends a string. No phrase continues across it. */
 bool json_scan_separates(const char *at, const char *end);

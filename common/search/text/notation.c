@@ -4,6 +4,8 @@
  */
 #include "search/text/notation.h"
 
+#include "base/bytes.h"
+
 #include <strings.h>
 
 #define NUMERAL_MAX 22u /* bytes; its key must not be cut in the index */
@@ -195,15 +197,19 @@ bool notation_time(struct slice text, struct time_span *out)
 
 static bool is_calendar_name(struct slice word)
 {
-	static const char *const names[] = {
+	static const char names[][12] = {
 		"january",  "february", "march",    "april",	 "may",
 		"june",	    "july",	"august",   "september", "october",
 		"november", "december", "monday",   "tuesday",	 "wednesday",
 		"thursday", "friday",	"saturday", "sunday"};
+	uint32_t head;
 
-	for (size_t i = 0; word.len >= 3 && i < sizeof(names) / sizeof(*names);
-	     i++)
-		if (*names[i] == (*word.data | 0x20) &&
+	if (word.len < 3)
+		return false;
+	head = (uint32_t)(word.data[0] | word.data[1] << 8 |
+			  word.data[2] << 16 | 0x202020);
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+		if ((get_le32(names[i]) & 0xffffff) == head &&
 		    (word.len == 3 || word.len == strlen(names[i]) ||
 		     is_word(word, "sept")) &&
 		    strncasecmp(names[i], word.data, word.len) == 0)

@@ -130,11 +130,46 @@ static int take_digit(struct decimal *d)
 	return *d->first++ - '0';
 }
 
+/* The commonest numbers, in one pass: above 0, with no exponent and no leading
+ * zero. False: nothing was appended. */
+static inline bool append_plain_number(struct buf *key, struct slice text)
+{
+	char *to = text.len != 0 && text.len < SMALL_EXPONENT &&
+				   *text.data != '0' && *text.data != '.'
+			   ? buf_reserve(key, text.len + 2)
+			   : NULL;
+	size_t digits = 0, kept = 0, whole = text.len;
+
+	for (size_t i = 0; to != NULL && i < text.len; i++) {
+		unsigned digit = (unsigned char)text.data[i] - (unsigned)'0';
+		char *pair = &to[2 + (digits / 2)];
+
+		if (digit > 9 && (text.data[i] != '.' || whole != text.len))
+			return false;
+		if (digit > 9) {
+			whole = i;
+			continue;
+		}
+		*pair = (char)(digits % 2 == 0 ? 1 + (10 * digit)
+					       : (unsigned)*pair + digit);
+		digits++;
+		kept = digit != 0 ? digits : kept;
+	}
+	if (to == NULL)
+		return false;
+	to[0] = SCALAR_POSITIVE;
+	to[1] = (char)(whole + SMALL_BIAS);
+	buf_advance(key, 2 + ((kept + 1) / 2));
+	return true;
+}
+
 bool scalar_of_number(struct buf *key, struct slice text)
 {
 	size_t begin = key->len;
 	struct decimal d;
 
+	if (append_plain_number(key, text))
+		return true;
 	if (!scalar_parse_decimal(text, &d))
 		return false;
 	if (d.first == NULL) {

@@ -202,13 +202,12 @@ static void choose_in_field(struct passage *best, struct matcher *m,
 	struct json_values v;
 	bool is_first = true;
 
-	for (json_values_begin(&v, value);
-	     (is_first || !is_final(best, m, v.at)) && json_values_next(&v);) {
-		struct slice text;
+	json_values_init(&v);
+	json_values_open(&v, value);
+	while (json_values_find(&v, path) &&
+	       (is_first || !is_final(best, m, v.text.data))) {
+		struct slice text = without_quotes(json_values_take(&v));
 
-		if (v.path != path)
-			continue;
-		text = without_quotes(json_values_take(&v));
 		if (is_first)
 			*best = (struct passage){text, text.data, NULL, 0};
 		is_first = false;

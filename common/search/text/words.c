@@ -444,15 +444,22 @@ static bool is_utf8(struct slice text)
 	}
 }
 
+static bytes16 is_binary(bytes16 v)
+{
+	return (v >= 0) & (v < ' ') & ((v < '\b') | (v > '\r')) & (v != '\033');
+}
+
+/* One comparison passes most text. */
+static bytes16 is_control(bytes16 v)
+{
+	return (v & (signed char)~0x1f) == 0;
+}
+
 bool text_is_searchable(struct slice text)
 {
-	if (is_utf8(text))
-		return true;
-	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)text.data[i];
+	const char *end = text.data + text.len;
+	const char *at = byte_scan(text.data, end, is_control);
 
-		if (c < ' ' && (c < '\b' || c > '\r') && c != '\033')
-			return false;
-	}
-	return true;
+	return at == end || byte_scan(at, end, is_binary) == end ||
+	       is_utf8(text);
 }

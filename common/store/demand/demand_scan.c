@@ -12,17 +12,20 @@
 #include "txn/typed.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define BATCH 256u
 #define BATCH_BYTES (4u << 20)
 #define SAMPLES 8u /* per batch */
-#define ITEMS_AHEAD 8u
+/* A prefetch holds up the processor while it misses the TLB, so many are issued
+ * together. */
+#define ITEMS_AHEAD 32u
 #define COLD_BATCHES 64u
 
 struct stream_item {
 	struct slice key; /* see index_key_keep() */
 	location at;
-	uint64_t expires_ms;
+	uint64_t version, expires_ms;
 	uint32_t size;
 };
 
@@ -105,8 +108,8 @@ static int fill(struct store *s, struct stream *st)
 		    key_is_system(e.key))
 			continue;
 		e.key = index_key_keep(e.key, st->keys[st->count]);
-		st->batch[st->count++] =
-			(struct stream_item){e.key, at, e.expires_ms, e.size};
+		st->batch[st->count++] = (struct stream_item){
+			e.key, at, e.version, e.expires_ms, e.size};
 		bytes += e.size;
 	}
 	st->ended = r != 1;
@@ -114,6 +117,19 @@ static int fill(struct store *s, struct stream *st)
 	if (st->reads_values)
 		prefetch_batch(s, st);
 	return r < 0 ? r : 0;
+}
+
+static void prefetch_items(const struct store *s, const struct stream *st)
+{
+	for (size_t i = st->next; i < MIN(st->next + ITEMS_AHEAD, st->count);
+	     i++) {
+		const struct stream_item *item = &st->batch[i];
+		const char *base = store_segment(s, item->at)->base;
+
+		if (base != NULL)
+			slice_prefetch(slice_of(
+				base + location_offset(item->at), item->size));
+	}
 }
 
 /* Moves to the first key that is after `after` and has not expired. */
@@ -128,6 +144,8 @@ static void settle(struct store *s, struct txn_cursor *c, struct slice after)
 			c->failed = fill(s, st);
 		if (st->next == st->count || c->failed != 0)
 			break;
+		if (st->reads_values && st->next % ITEMS_AHEAD == 0)
+			prefetch_items(s, st);
 		item = &st->batch[st->next];
 		if (after.len != 0 && slice_eq(item->key, after))
 			continue;
@@ -142,21 +160,10 @@ static void settle(struct store *s, struct txn_cursor *c, struct slice after)
 	st->passed = slice_of(NULL, 0);
 }
 
-static void prefetch_item(const struct store *s, const struct stream_item *item)
-{
-	const char *base = store_segment(s, item->at)->base;
-
-	if (base != NULL)
-		slice_prefetch(
-			slice_of(base + location_offset(item->at), item->size));
-}
-
 void demand_scan_next(struct store *s, struct txn_cursor *c)
 {
 	struct stream *st = s->demand->stream;
 
-	if (st->reads_values && st->next + ITEMS_AHEAD < st->count)
-		prefetch_item(s, &st->batch[st->next + ITEMS_AHEAD]);
 	st->passed = index_key_keep(st->batch[st->next++].key, st->passed_key);
 	settle(s, c, slice_of(NULL, 0));
 }
@@ -164,6 +171,18 @@ void demand_scan_next(struct store *s, struct txn_cursor *c)
 location demand_scan_here(const struct store *s)
 {
 	return s->demand->stream->batch[s->demand->stream->next].at;
+}
+
+bool demand_scan_key(const struct store *s, struct item *item)
+{
+	const struct stream *st = s->demand->stream;
+	const struct stream_item *here = &st->batch[st->next];
+
+	*item = (struct item){.key = here->key,
+			      .version = here->version,
+			      .expires_ms = here->expires_ms,
+			      .found = true};
+	return !st->reads_values;
 }
 
 /* Whether the last request stopped just where this one begins, and the rest of

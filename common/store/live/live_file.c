@@ -265,14 +265,27 @@ static void replace_file(struct store *s)
 	free(tmp);
 }
 
+/* Then building the bitmaps adds little to its time, and the next search would
+ * have to build them. */
+static bool has_imported(const struct store *s)
+{
+	return s->duties.is_program &&
+	       s->stats.written_bytes >= SECONDARY_LARGE &&
+	       s->stats.written_bytes >= segments_used_bytes(&s->segs) / 4;
+}
+
 void liveness_save(struct store *s)
 {
 	const struct liveness *v = &s->segs.live;
 	struct secondary_home home = store_secondary_home(s);
 
-	if ((!v->tracked && (!v->snapshot.valid || v->snapshot.saved)) ||
-	    !home.writable || s->ident.replicated || s->ident.registers ||
+	if (!home.writable || s->ident.replicated || s->ident.registers ||
 	    s->health.failed != 0 || s->health.incomplete)
+		return;
+	if (has_imported(s) && (store_is_partial(s) ? !liveness_rebuild(s)
+						    : store_know_live(s) != 0))
+		return;
+	if (!v->tracked && (!v->snapshot.valid || v->snapshot.saved))
 		return;
 	/* Closing does not wait for a long walk or sweep. */
 	if (v->tracked &&

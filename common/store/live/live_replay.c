@@ -274,7 +274,7 @@ bool liveness_rebuild(struct store *s)
 	uint64_t now = store_expiry_clock(s);
 	int r;
 
-	if (s->duties.writes || demand_prepare(s) != 0 || !is_cheaper(s))
+	if (demand_prepare(s) != 0 || !is_cheaper(s))
 		return false;
 	liveness_forget(s);
 	*snap = (struct live_snapshot){
@@ -319,8 +319,7 @@ bool liveness_narrow(struct store *s, struct slice prefix, size_t most)
 	const location *all;
 
 	if (prefix.len == 0 || v->snapshot.valid ||
-	    !demand_can_scan(s, OP_SCAN) ||
-	    segments_used_bytes(&s->segs) < SECONDARY_LARGE ||
+	    !demand_can_scan(s, OP_SCAN) || !store_is_large(s) ||
 	    !list_few(s, prefix, most, &list)) {
 		buf_release(&list);
 		return false;

@@ -23,7 +23,8 @@ bool liveness_keep_returning(struct store *s, bool keep);
 MUST_CHECK bool liveness_load(struct store *s);
 /* Makes the extents of the snapshot those of the whole log, if it can. */
 MUST_CHECK bool liveness_list_extents(struct store *s);
-/* Saves the bitmaps if they are known, durable and can be written. */
+/* Saves the bitmaps if they are durable and can be written. They must be known,
+ * unless this program has written much of the store. */
 void liveness_save(struct store *s);
 
 /* ---- live_replay.c ---- */
@@ -35,9 +36,9 @@ bool liveness_restore(struct store *s);
  * the bits of the keys with that prefix. False: they are more than `most`, or
  * cannot be listed. */
 bool liveness_narrow(struct store *s, struct slice prefix, size_t most);
-/* Or, in a store that is open for reading: builds the bitmaps in one pass over
- * the segments' indexes. False: the keys have to be loaded, or that is cheaper
- * than further passes. */
+/* Or: builds the bitmaps in one pass over the segments' indexes. A writer may
+ * only save those, as it would not log the expiries that they hide. False: the
+ * keys have to be loaded, or that is cheaper than further passes. */
 bool liveness_rebuild(struct store *s);
 
 static inline struct live_extent *live_extents(const struct store *s, size_t *n)

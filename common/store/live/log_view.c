@@ -17,6 +17,8 @@
 #define PENDING_MAX ((uint64_t)8 << 20)
 #define ROUNDS_MAX 8u
 
+#define READ_AHEAD_MAX ((uint64_t)1 << 20)
+
 struct known_damage {
 	location at;
 	struct slice key; /* in view_values.kept */
@@ -261,6 +263,36 @@ void log_view_close(struct log_view *v)
 	free(v);
 }
 
+struct log_view *log_view_fork(const struct log_view *v)
+{
+	size_t size = sizeof(*v) + (v->n * sizeof(v->segments[0]));
+	struct log_view *fork = malloc(size);
+
+	if (fork == NULL)
+		return NULL;
+	memcpy(fork, v, size);
+	fork->values = (struct view_values){0};
+	dictionaries_share(&fork->values.dictionaries, &v->values.dictionaries);
+	for (unsigned i = 0; i < v->n; i++)
+		fork->segments[i].view = fork;
+	return fork;
+}
+
+void log_view_free_fork(struct log_view *fork)
+{
+	if (fork != NULL)
+		view_values_release(&fork->values);
+	free(fork);
+}
+
+bool log_view_met_damage(const struct log_view *fork)
+{
+	for (unsigned i = 0; i < fork->n; i++)
+		if (fork->segments[i].bad_index || fork->segments[i].new_damage)
+			return true;
+	return false;
+}
+
 /* ---- reading ---- */
 
 static const char *bytes_at(const struct view_segment *vs, uint64_t offset)
@@ -383,19 +415,55 @@ static uint64_t record_end(const struct view_segment *vs, uint64_t offset)
 	return offset + RECORD_HEADER + record.length;
 }
 
+/* The window grows with what was read, and no byte is asked for twice. */
+static void read_ahead(struct view_reader *r, uint64_t size)
+{
+	uint64_t window =
+		MIN(SEGMENT_STRIDE + (r->at - r->from), READ_AHEAD_MAX);
+	uint64_t from = MAX(r->fetched_to, r->at);
+
+	if (r->at + size + window <= r->fetched_to)
+		return;
+	r->fetched_to = r->at + size + (2 * window);
+	segment_prefetch(r->segment->seg, from, r->fetched_to - from);
+}
+
 void view_reader_begin(struct view_reader *r, const struct view_segment *vs,
 		       uint64_t at, uint64_t record, uint64_t to)
 {
 	*r = (struct view_reader){
 		.segment = vs,
 		.at = at,
+		.from = at,
+		.fetched_to = at,
 		.record = record,
 		.to = MIN(to, view_readable(vs)),
 	};
 	if (record != 0 && at < r->to)
 		r->items_end = record_end(vs, record);
 	if (at < vs->durable)
-		segment_prefetch_window(vs->seg, at, RECORD_HEADER);
+		read_ahead(r, RECORD_HEADER);
+}
+
+void view_reader_begin_inside(struct view_reader *r,
+			      const struct view_segment *vs, uint64_t at,
+			      uint64_t to)
+{
+	view_reader_begin(r, vs, at, 0, to);
+	r->items_end = vs->durable;
+}
+
+uint64_t view_guess_item(const struct view_segment *vs, uint64_t at,
+			 uint64_t to)
+{
+	uint64_t span = live_span(vs->format), end = MIN(to, vs->durable);
+	struct stored_item item;
+
+	for (at = (at + span - 1) / span * span; at < end;
+	     at += view_is_live(vs, at) ? RECORD_ALIGN : span)
+		if (view_is_live(vs, at) && read_at(vs, at, &item))
+			return at;
+	return to;
 }
 
 static bool enter_record(struct view_reader *r)
@@ -410,8 +478,7 @@ static bool enter_record(struct view_reader *r)
 	return true;
 }
 
-static bool read_in_record(const struct view_reader *r,
-			   struct stored_item *item)
+static bool read_in_record(struct view_reader *r, struct stored_item *item)
 {
 	const struct view_segment *vs = r->segment;
 
@@ -421,25 +488,32 @@ static bool read_in_record(const struct view_reader *r,
 		return false;
 	if (r->at >= vs->durable)
 		return true;
-	segment_read_ahead(vs->seg, r->at, item->size);
+	read_ahead(r, item->size);
 	return is_sound(vs, r->at, item);
 }
 
 /* The length of a damaged item or record cannot be trusted, but whatever
  * follows begins at a multiple of RECORD_ALIGN. */
-bool view_reader_next(struct view_reader *r, struct stored_item *item,
-		      uint64_t *offset)
+__attribute__((noinline)) static bool find_next(struct view_reader *r,
+						struct stored_item *item,
+						uint64_t *offset)
 {
 	const struct view_segment *vs = r->segment;
 
-	r->skipped_from = r->skipped_to = 0;
 	while (r->at < r->to) {
 		if (r->at >= r->items_end && enter_record(r))
 			continue;
 		*offset = r->at;
-		if ((r->at != r->skipped_to && read_in_record(r, item)) ||
-		    (view_is_live(vs, r->at) &&
-		     view_live_item(vs, offset, item) && *offset == r->at)) {
+		if (r->at != r->skipped_to && read_in_record(r, item)) {
+			r->at += item->size;
+			return true;
+		}
+		if (r->record == 0 && r->items_end != 0) { /* it began inside */
+			r->items_end = 0;
+			continue;
+		}
+		if (view_is_live(vs, r->at) &&
+		    view_live_item(vs, offset, item) && *offset == r->at) {
 			r->at += item->size;
 			return true;
 		}
@@ -449,4 +523,23 @@ bool view_reader_next(struct view_reader *r, struct stored_item *item,
 		r->skipped_to = r->at;
 	}
 	return false;
+}
+
+/* Most items are sound, and lie in what was fetched of the current record. */
+bool view_reader_next(struct view_reader *r, struct stored_item *item,
+		      uint64_t *offset)
+{
+	const struct view_segment *vs = r->segment;
+	uint64_t end = MIN(r->items_end, r->fetched_to - READ_AHEAD_MAX);
+
+	r->skipped_from = r->skipped_to = 0;
+	if (r->fetched_to < READ_AHEAD_MAX ||
+	    r->at >= MIN(MIN(end, r->to), vs->durable) || vs->doubted ||
+	    codec_is_old(vs->format) ||
+	    !item_decode_sound(vs->base + r->at, end - r->at, item) ||
+	    item->version < vs->min_version)
+		return find_next(r, item, offset);
+	*offset = r->at;
+	r->at += item->size;
+	return true;
 }

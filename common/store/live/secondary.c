@@ -16,6 +16,11 @@ uint64_t store_live_changes(const struct store *s)
 	return s->segs.live.changes;
 }
 
+bool store_is_large(const struct store *s)
+{
+	return segments_used_bytes(&s->segs) >= SECONDARY_LARGE;
+}
+
 bool store_is_narrowed(const struct store *s)
 {
 	return s->segs.live.is_narrow;
@@ -39,15 +44,16 @@ bool store_awaits_items(const struct store *s, const struct segment *seg)
 	       (seg->part != NULL && seg->part->last > s->commit.applied);
 }
 
-bool store_search_lags(struct store *s)
+bool store_search_lags(struct store *s, bool only_filters)
 {
 	struct secondary *x = s->secondary;
 
 	return x != NULL && !store_is_partial(s) && s->health.failed == 0 &&
 	       s->duties.writes &&
 	       s->work.task_failed_ms[TASK_SECONDARY] == 0 &&
-	       (history_is_unsettled(&s->history) || x->ops->lags(x) ||
-		!store_prepare_live(s) || views_lag(s));
+	       (history_is_unsettled(&s->history) ||
+		(!only_filters && x->ops->lags(x)) || !store_prepare_live(s) ||
+		views_lag(s));
 }
 
 int store_locate(struct store *s, struct slice key, unsigned *slot,

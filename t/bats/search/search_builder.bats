@@ -83,7 +83,10 @@ begin_waiting_search() {
 
 @test "no search waits for an index that it cannot use or does not need" {
 	other_builder busy
-	assert_equal "$(timeout 120 kv-search -w n=7)" o:7
+	for _ in 1 2; do
+		assert_equal "$(timeout 120 kv-search -w n=7)" o:7
+	done
+	assert_equal "$(timeout 120 kv-search -w n=7 row)" o:7
 	assert_equal "$(timeout 120 kv-search -c row)" 1500
 }
 

@@ -1,6 +1,6 @@
 /*
- * log_scan_test.c - a filter without an index reuses what earlier ones found.
- * Whatever came before, it must give the answer of the index.
+ * log_scan_test.c - a filter that reads the log, on several threads, gives the
+ * answer of the index.
  */
 #include "base/random.h"
 #include "check/simfs/simfs.h"
@@ -28,11 +28,6 @@ static const struct rights *user; /* of compare() */
 static unsigned draw(unsigned n)
 {
 	return (unsigned)random_below(&seed, n);
-}
-
-static struct draft *draft(void)
-{
-	return &((struct engine *)scanned.engine)->draft;
 }
 
 static void open_store(struct searched_store *x, bool standalone)
@@ -81,7 +76,7 @@ static void put_row(unsigned row)
 	put_both(key, slice_str(value));
 }
 
-/* Nine of these values are a large log; a small one would be indexed. */
+/* Nine of these values are a log for two threads. */
 static void put_filler(unsigned n)
 {
 	static char binary[SECONDARY_LARGE / 8] = "\xff";
@@ -90,14 +85,20 @@ static void put_filler(unsigned n)
 		put_both("filler", slice_of(binary, sizeof(binary)));
 }
 
-static void begin(void)
+static void open_stores(void)
 {
 	open_store(&indexed, false);
 	open_store(&scanned, true);
-	draft()->is_counted = true;
-	for (unsigned row = 0; row < KEYS; row++)
+	engine_of(scanned.engine)->catalog.values_failed = true;
+}
+
+static void begin(void)
+{
+	open_stores();
+	for (unsigned row = 0; row < KEYS; row++) {
 		put_row(row);
-	put_filler(9);
+		put_filler(row == KEYS / 2 ? 9 : 0);
+	}
 }
 
 static void end(void)
@@ -106,25 +107,44 @@ static void end(void)
 	close_store(&scanned);
 }
 
-/* Returns the passes over the log that the query took. */
-static unsigned compare(const struct search_query *query)
+/* A search for words that also filters completes the index. */
+static void index_all(void)
+{
+	const struct search_query query = {.text = slice_str("absent"),
+					   .sort = slice_str("id")};
+
+	s = indexed.store;
+	CHECK_INT(execute(&(struct request){.op = OP_SEARCH_FULL_TEXT,
+					    .search = &query})
+			  .code,
+		  0);
+}
+
+/* Returns the code of both. */
+static int compare(const struct search_query *query)
 {
 	const struct request req = {
 		.op = OP_SEARCH_FULL_TEXT, .search = query, .rights = user};
 	struct reply want, got;
 
-	draft()->scan.passes = 0;
-	s = indexed.store;
+	index_all();
 	want = execute(&req);
 	s = scanned.store;
 	got = execute(&req);
-	CHECK_INT(want.code, 0);
-	CHECK_INT(got.code, 0);
+	CHECK_INT(engine_of(scanned.engine)->catalog.n, 0);
+	CHECK_INT(got.code, want.code);
+	if (want.code != 0)
+		return want.code;
 	CHECK_INT(got.count, want.count);
 	CHECK_INT(got.nhits, want.nhits);
-	for (size_t i = 0; i < want.nhits; i++)
+	for (size_t i = 0; i < want.nhits; i++) {
 		CHECK(slice_eq(got.hits[i].key, want.hits[i].key));
-	return draft()->scan.passes;
+		CHECK(got.hits[i].score == want.hits[i].score);
+		CHECK(query->sum.data == NULL ||
+		      slice_eq(got.hits[i].text->value,
+			       want.hits[i].text->value));
+	}
+	return 0;
 }
 
 /* Changes a byte of that text in the store without an index. */
@@ -175,7 +195,7 @@ static void damage_fails_only_the_queries_that_could_find_it(void)
 	put_both("a:old", slice_str("{\"n\":-2}"));
 	put_both("a:hit", slice_str("{\"n\":-3}"));
 	damage(":-1}");
-	CHECK_INT(compare(&query), 1);
+	CHECK_INT(compare(&query), 0);
 	damage(":-3}");
 	query.sum = slice_str("n");
 	query.skip_damaged = true;
@@ -194,7 +214,7 @@ static void damage_fails_only_the_queries_that_could_find_it(void)
 						    .limit = 1}),
 		  KV_EDAMAGED);
 	query.prefix = slice_str("b:");
-	CHECK(compare(&query) != 0);
+	CHECK_INT(compare(&query), 0);
 	end();
 }
 
@@ -279,9 +299,9 @@ static void a_scan_finds_the_documents_of_the_index(void)
 	s = scanned.store;
 	CHECK_INT(execute(&req).code, 0);
 	put_both("quotes", slice_str("{\"\\\"a\\\"\":{\"b\":1}}"));
-	CHECK_INT(compare(&query), 1);
+	CHECK_INT(compare(&query), 0);
 	where = slice_str("\"a\".b=1");
-	CHECK_INT(compare(&query), 2);
+	CHECK_INT(compare(&query), 0);
 	end();
 }
 
@@ -294,27 +314,174 @@ static void groups_with_one_hash_stay_apart(void)
 	/* As scalars, these two collide in hash_index_hash(). */
 	put_both("c:1", slice_str("{\"c\":\"c142651\"}"));
 	put_both("c:2", slice_str("{\"c\":\"c36889\"}"));
-	CHECK_INT(compare(&query), 1);
+	CHECK_INT(compare(&query), 0);
 	end();
 }
 
-static void an_index_that_lacks_little_is_completed(void)
+/* Values that a glimpse or a layout could misread. */
+static void add_value(struct buf *b, bool is_odd)
 {
-	const struct search_query words = {.text = slice_str("other"),
-					   .sort = slice_str("id")};
-	const struct search_query sort = {.sort = slice_str("n"), .limit = 8};
+	static const char *const odd[] = {
+		"{\"city\":\"t\\u006fwn7\",\"n\":1e2}",
+		"{\"cit\\u0079\":\"town7\",\"\\u006e\":100.0}",
+		"{\"city\":[\"town1\",\"town7\"],\"n\":[5,\"100\"]}",
+		"{\"city\":\"town1\",\"city\" : \"town7\",\"n\":-0.5}",
+		"{\"old\":{\"city\":\"town7\",\"n\":\"late\"},\"n\":3}",
+		"{\"old.city\":\"town7\",\"capacity\":\"town7\"}",
+		"{\"city\":\"town7\",\"n\":100,}",
+		"{\"city\":\"town2\",\"n\":9}{\"city\":\"town7\",\"n\":9}",
+		"[{\"city\":\"town7\",\"n\":null,\"g\":1}]",
+		"the \"city\": \"town7\" and \"n\": 100 are no JSON",
+		"{\"city\":\"town7\",\"n\":100,\"x\":\"\xff\x01\"}",
+		"{\"note\":\"no members that are asked for\"}"};
+	const char *space = draw(50) == 0 ? " " : "";
 
-	begin();
-	CHECK_INT(compare(&words), 0);
-	put_filler(20);
-	CHECK_INT(compare(&sort), 1);
-	CHECK_INT(compare(&words), 0);
-	put_filler(9);
-	CHECK_INT(compare(&sort), 0);
+	if (is_odd)
+		buf_append_str(b, PICK(odd));
+	else
+		buf_printf(b,
+			   "{\"g\":%u,\"city\":%s\"town%u\",\"n\":%u%s,\"x\":"
+			   "\"%*s\"}",
+			   draw(3), space, draw(12), draw(200),
+			   draw(9) == 0 ? ".25" : "", 1000 + (int)draw(200),
+			   "");
+}
+
+#define BULK_ROWS 9000u
+
+/* One record, in which the second thread has to find an item. */
+static void put_bulk(void)
+{
+	static struct change rows[BULK_ROWS];
+	static struct buf values[BULK_ROWS];
+	static char keys[BULK_ROWS][16];
+	const struct request req = {
+		.op = OP_BULK_SET, .changes = rows, .nchanges = BULK_ROWS};
+
+	for (unsigned i = 0; i < BULK_ROWS; i++) {
+		(void)snprintf(keys[i], sizeof(keys[i]), "k%u", i);
+		add_value(&values[i], draw(20) == 0);
+		rows[i] = (struct change){.key = slice_str(keys[i]),
+					  .value = buf_slice(&values[i])};
+	}
+	for (int i = 0; i < 2; i++) {
+		s = i == 0 ? indexed.store : scanned.store;
+		CHECK_INT(execute(&req).code, 0);
+		CHECK_INT(store_sync(s), 0);
+	}
+	for (unsigned i = 0; i < BULK_ROWS; i++)
+		buf_release(&values[i]);
+}
+
+static int compare_filter(const char *first, const char *second, bool either)
+{
+	struct slice where[] = {slice_str(first),
+				slice_str(second != NULL ? second : "")};
+
+	return compare(&(struct search_query){.where = where,
+					      .nwhere = 1 + (second != NULL),
+					      .alternatives = either ? 2 : 0,
+					      .limit = BULK_ROWS});
+}
+
+static int compare_sort(const char *by)
+{
+	return compare(
+		&(struct search_query){.sort = slice_str(by), .limit = 5});
+}
+
+/* Without a condition, the store with an index would read its log too. */
+static int compare_sums(const char *by, uint64_t limit)
+{
+	struct slice any[] = {slice_str("g"), slice_str("!g")};
+
+	return compare(&(struct search_query){
+		.where = any,
+		.nwhere = 2,
+		.alternatives = 2,
+		.count_by = by != NULL ? slice_str(by) : slice_of(NULL, 0),
+		.sum = slice_str("n"),
+		.limit = limit});
+}
+
+static void values_of_every_shape_are_filtered_as_by_the_index(void)
+{
+	static const char *const conditions[] = {
+		"city=town7", "city!=town7",	"n=100", "n>190",
+		"n<0",	      "old.city=town7", "!city", "old",
+		"n=3.25",     "city>town8"};
+
+	open_stores();
+	put_bulk();
+	for (size_t i = 0; i < sizeof(conditions) / sizeof(*conditions); i++) {
+		CHECK_INT(compare_filter(conditions[i], NULL, false), 0);
+		CHECK_INT(compare_filter(conditions[i], PICK(conditions),
+					 i % 2 != 0),
+			  0);
+	}
+	CHECK_INT(compare_sort("n"), 0);
+	CHECK_INT(compare_sort("-n"), 0);
+	CHECK_INT(compare_sort("-city,n"), 0);
+	CHECK_INT(compare_sums("city", UINT64_MAX), 0);
+	CHECK_INT(compare_sums("city", 3), 0);
+	CHECK_INT(compare_sums(NULL, 1), 0);
 	end();
 }
 
-/* A string's first byte decides most equalities, unless it begins an escape. */
+static void a_late_value_that_no_filter_selects_still_causes_its_refusal(void)
+{
+	open_stores();
+	put_bulk();
+	put_both("code", slice_str("{\"city\":\"town1\",\"n\":\"0999\"}"));
+	CHECK_INT(compare_filter("city=town7", "n=999", false), KV_EDATA);
+	put_both("version", slice_str("{\"city\":\"town1\",\"n\":\"3.250\"}"));
+	CHECK_INT(compare_filter("city=town7", "n=3.25", false), KV_EDATA);
+	put_both("word", slice_str("{\"city\":\"town1\",\"n\":\"twelve\"}"));
+	CHECK_INT(compare_filter("n>190", NULL, false), KV_EDATA);
+	CHECK_INT(compare_filter("n>190", "city=town7", false), 0);
+	CHECK_INT(compare_sums("city", UINT64_MAX), KV_EDATA);
+	put_both("code", slice_str("{}"));
+	CHECK_INT(compare_sort("n"), KV_EDATA);
+	end();
+}
+
+/* They sort as numbers unless words are the majority. */
+static void words_that_a_sort_has_dismissed_still_count(void)
+{
+	char key[16], value[64];
+
+	open_stores();
+	for (unsigned i = 0; i < 1400; i++) {
+		(void)snprintf(key, sizeof(key), "k%u", i);
+		(void)snprintf(value, sizeof(value),
+			       i < 1000 ? "{\"g\":1,\"n\":\"word%04u\"}"
+					: "{\"g\":1,\"n\":\"%u\"}",
+			       i);
+		put_both(key, slice_str(value));
+	}
+	CHECK_INT(compare_sort("n"), 0);
+	end();
+}
+
+static void a_value_that_holds_items_is_not_read_as_them(void)
+{
+	static char nested[SECONDARY_LARGE + 4096];
+	const struct stored_item item = {.key = slice_str("ghost"),
+					 .value = slice_str("{\"g\":1}"),
+					 .version = 2};
+	size_t size = item_size(&item);
+
+	for (size_t at = 0; at + size <= sizeof(nested); at += size)
+		item_encode(nested + at, &item);
+	open_stores();
+	put_both("before", slice_str("{\"g\":1}"));
+	put_both("8-letter", slice_of(nested, sizeof(nested)));
+	put_both("after", slice_str("{\"g\":1}"));
+	CHECK_INT(compare_filter("g=1", NULL, false), 0);
+	end();
+}
+
+/* A string's bytes decide most equalities, unless it has an escape. */
 static void an_equality_finds_every_spelling_of_its_string(void)
 {
 	static const char *const cities[] = {"\"Évry\"",
@@ -347,7 +514,7 @@ static void an_equality_finds_every_spelling_of_its_string(void)
 	}
 	for (size_t i = 0; i < sizeof(asked) / sizeof(*asked); i++) {
 		where = slice_str(asked[i].condition);
-		CHECK_INT(compare(&query), 1);
+		CHECK_INT(compare(&query), 0);
 		CHECK_INT(execute(&req).count, asked[i].count);
 	}
 	end();
@@ -365,7 +532,7 @@ static void any_sequence_of_queries_agrees_with_the_index(void)
 	struct slice where[2] = {slice_str("g=1"), slice_str("id<20")};
 	struct search_query query = {
 		.sort = slice_str("n"), .where = where, .limit = 8};
-	unsigned rounds = 800, passes = 0;
+	unsigned rounds = 800;
 	struct rights *limited;
 
 	CHECK_INT(rights_new(&limited, slice_str("user r:a:1 r:b:")), 0);
@@ -389,11 +556,10 @@ static void any_sequence_of_queries_agrees_with_the_index(void)
 			query.sort = slice_str(PICK(sorts));
 		query.alternatives = query.nwhere == 2 ? 2 * draw(2) : 0;
 		user = draw(8) == 0 ? limited : NULL;
-		passes += compare(&query);
+		CHECK_INT(compare(&query), 0);
 	}
 	user = NULL;
 	rights_free(limited);
-	CHECK(passes > 0 && passes <= 2 * rounds);
 	end();
 }
 
@@ -404,6 +570,9 @@ TEST_MAIN(T(a_sort_that_skipped_damage_does_not_hide_it_from_the_next),
 	  T(a_binary_value_has_no_members),
 	  T(a_scan_finds_the_documents_of_the_index),
 	  T(groups_with_one_hash_stay_apart),
-	  T_FULL(an_index_that_lacks_little_is_completed),
+	  T(values_of_every_shape_are_filtered_as_by_the_index),
+	  T(a_late_value_that_no_filter_selects_still_causes_its_refusal),
+	  T(words_that_a_sort_has_dismissed_still_count),
+	  T(a_value_that_holds_items_is_not_read_as_them),
 	  T(an_equality_finds_every_spelling_of_its_string),
 	  T_FULL(any_sequence_of_queries_agrees_with_the_index))

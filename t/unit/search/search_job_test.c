@@ -24,7 +24,7 @@ static void attach_queue(void)
 
 static void catch_up(void)
 {
-	for (unsigned i = 0; store_search_lags(s); i++) {
+	for (unsigned i = 0; store_search_lags(s, false); i++) {
 		CHECK(i < 100);
 		CHECK_INT(store_maintain(s), 0);
 	}

@@ -407,7 +407,7 @@ static void act(enum mode mode)
 		now += lot(10);
 	else if (what < 86)
 		CHECK_INT(store_maintain(s), 0);
-	else if (store_search_lags(s) || what < 95)
+	else if (store_search_lags(s, false) || what < 95)
 		(void)run_task();
 }
 
@@ -441,7 +441,7 @@ static void searches_match_a_model_across_reopening(void)
  * bits than that. */
 static void catch_up(uint64_t most, void (*between)(void))
 {
-	while (store_search_lags(s)) {
+	while (store_search_lags(s, false)) {
 		uint64_t before = store_live_changes(s);
 
 		CHECK(run_task());
@@ -479,7 +479,7 @@ static void expiry_is_swept_in_steps_and_once(void)
 	(void)finds_the_model();
 	for (int pass = 0; pass < 3; pass++) {
 		now = pass == 1 ? 1000099 : 1000100;
-		CHECK(store_search_lags(s));
+		CHECK(store_search_lags(s, false));
 		catch_up(STEP, NULL);
 		before = store_live_changes(s);
 		CHECK_INT(store_know_live(s), 0);
@@ -607,7 +607,7 @@ static void a_search_waits_for_a_large_flush_but_not_for_ever(void)
 	begin(1 << 20, NEVER);
 	catch_up(UINT64_MAX, NULL);
 	CHECK_INT(set_ttl("a", slice_of(large, sizeof(large)), 0), 0);
-	CHECK(store_search_lags(s));
+	CHECK(store_search_lags(s, false));
 	CHECK(views_lag(s));
 	CHECK_INT(store_sync(s), 0);
 	CHECK(!views_lag(s));

@@ -130,7 +130,10 @@ static void every_step_may_lack_memory(void)
 static bool sum_groups(uint64_t offset, unsigned long nth)
 {
 	static const char *const sums[] = {"14850.5", "14950", "15050"};
-	const struct search_query query = {.count_by = slice_str("g"),
+	struct slice any = slice_str("g");
+	const struct search_query query = {.where = &any,
+					   .nwhere = 1,
+					   .count_by = any,
 					   .sum = slice_str("n"),
 					   .offset = offset,
 					   .limit = UINT64_C(1) << 53};
@@ -156,7 +159,7 @@ static void sums_are_right_or_refused(void)
 	static char filler[SECONDARY_LARGE / 8] = "\xff";
 	char key[16], row[64];
 
-	/* A standalone engine scans a large log instead of indexing it. */
+	/* With `scans`, the log is large enough for two threads. */
 	for (int scans = 0; scans < 2; scans++) {
 		struct store_options o = {.create = true};
 
@@ -179,16 +182,17 @@ static void sums_are_right_or_refused(void)
 					  slice_of(filler, sizeof(filler)), 0),
 				  0);
 		CHECK_INT(store_sync(s), 0);
-		engine_of(engine)->draft.is_counted = true;
+		engine_of(engine)->catalog.values_failed = scans;
 		CHECK(!sum_groups(0, 0));
+		CHECK(!sum_groups(0, 0));
+		CHECK_INT(engine_of(engine)->catalog.n == 0, scans);
 		for (uint64_t offset = 0; offset < 2; offset++) {
 			unsigned long n = 0;
 
 			do
-				engine_of(engine)->draft.scan.passes = 0;
+				engine_of(engine)->catalog.values_failed =
+					scans;
 			while (sum_groups(offset, ++n));
-			CHECK_INT(engine_of(engine)->draft.scan.passes != 0,
-				  scans);
 		}
 		CHECK_INT(store_close(s), 0);
 		search_free(engine);

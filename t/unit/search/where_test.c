@@ -152,6 +152,9 @@ static void only_a_filtered_store_pays_for_values(void)
 	search_stats(engine, &before);
 	CHECK_STR(where("n=7", NULL), "7");
 	search_stats(engine, &after);
+	CHECK_INT(after.words, before.words);
+	CHECK_STR(where("n=7", NULL), "7");
+	search_stats(engine, &after);
 	CHECK(after.words > before.words + 4000);
 
 	/* The next process keeps them up without being asked. */
@@ -165,6 +168,32 @@ static void only_a_filtered_store_pays_for_values(void)
 	CHECK_STR(where("n=7", NULL), "7 new");
 	search_stats(engine, &after);
 	CHECK(after.read == before.read && after.read < 1000);
+	end();
+}
+
+static void a_repeated_filter_indexes_only_its_member(void)
+{
+	struct search_stats stats;
+	char key[16], value[64];
+
+	begin();
+	for (int i = 0; i < 2000; i++) {
+		snprintf(key, sizeof(key), "%d", i);
+		snprintf(value, sizeof(value), "{\"n\":%d,\"w\":\"x%d\"}",
+			 i % 10, i);
+		set(key, value);
+	}
+	for (int i = 0; i < 2; i++) {
+		CHECK_STR(where("n=70", NULL), "");
+		search_stats(engine, &stats);
+		CHECK_INT(stats.words, 11 * i);
+	}
+	for (int i = 0; i < 2; i++)
+		CHECK_STR(where("w=x7", "n=7"), "7");
+	search_stats(engine, &stats);
+	CHECK_INT(stats.words, 11 + 2001);
+	CHECK_STR(find("x7"), "7");
+	CHECK_STR(where("w=x7", NULL), "7");
 	end();
 }
 
@@ -304,5 +333,6 @@ TEST_MAIN(T(a_sum_has_only_readable_values),
 	  T(quotes_belong_to_a_name_that_has_them), T(sums_are_exact),
 	  T(numbers_compare_exactly), T(types_and_missing_members),
 	  T(mistakes_are_refused), T(only_a_filtered_store_pays_for_values),
+	  T(a_repeated_filter_indexes_only_its_member),
 	  T(expired_and_overwritten_values_do_not_count),
 	  T(every_ranking_finds_the_best_that_pass))

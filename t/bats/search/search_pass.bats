@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
-# The first filters on a large directory read the log, and give the same answers
-# as the index.
+# A filter on a large directory reads the log until its members have an index,
+# and prints as it goes.
 
 setup() {
 	load ../support/helper
@@ -25,7 +25,7 @@ setup() {
 has_index() { [ -n "$(find s -name 'search.*')" ]; }
 
 first_filter() {
-	set_attribute s user.kv.drafts 0
+	set_attribute s user.kv.members 0
 	kv-search "$@" 2>&1 || echo "status $?"
 }
 
@@ -48,27 +48,62 @@ questions() {
 	first_filter -p few: -w 'n>96'
 }
 
-@test "the third filter builds the index, which gives the same answers" {
-	questions >drafted
+@test "a repeated filter builds its index in steps, which gives the same answers" {
+	questions >read
 	first_filter -w n=1
 	for _ in 1 2; do
 		kv-search --columns n >/dev/null
+		kv-search -p o: --sum n
 	done
-	kv-search -c -w n=2
 	run ! has_index
-	run -0 script -qec 'kv-search -c -w n=3' /dev/null </dev/null
-	assert_output --partial 'building the search index'
+	kv-search -c -w n=2
 	has_index
-	questions | diff drafted -
+	first=$(cat s/search.* | wc -c)
+	kv-search -c -w n=3
+	(($(cat s/search.* | wc -c) > first))
+	[ ! -e s/kv.search ]
+	run ! grep -a row2 s/search.*
+	questions | diff read -
+	kv-search -w n=7 row7
+	questions | diff read -
 }
 
-@test "exports with a limit or a prefix count towards the index" {
-	for option in -n5 -po:; do
-		rm -f s/search.*
-		set_attribute s user.kv.drafts 2
-		kv-search "$option" --columns n >/dev/null
-		has_index
-	done
+@test "an import leaves what the first filter needs" {
+	kv-get --dump | kv-set -d copy --bulk
+	before=$(stat -c %i copy/kv.live)
+	assert_equal "$(kv-search -d copy -c -w n=5)" "$(kv-search -c -w n=5)"
+	assert_equal "$(stat -c %i copy/kv.live)" "$before"
+}
+
+@test "rows that are printed as they are read are those of a server" {
+	seq -f 'p:%04g	{"n":1,"dense":1}' 300 | kv-set --bulk
+	seq -f 'p:%04g	{"n":1}' 301 6000 | kv-set --bulk
+	kv-set p:9999 '{"dense":1,"last":1}'
+	printf '\0\377' | kv-set p:0100x -
+	kv-set --db 1 p:0101 '{"n":1}'
+	echo '{"key":"p:0100h","type":"hash","value":{"n":"1"}}' | kv-set --bulk --json
+	streams() {
+		for options in '' '-n 7' '-n 5 --offset 298' '--offset 299'; do
+			for question in '--columns @key,n' '-w n>3' '-w !dense -v' '-p p: -w dense=1' \
+				'-p p: --csv --columns last' '-w n>0 --or dence=1' '--columns nn' '-w n=1.5'; do
+				# shellcheck disable=SC2086 # lists of words
+				kv-search $question $options 2>&1 | cksum
+				echo "$question $options: ${PIPESTATUS[0]}"
+			done
+		done
+	}
+	streams >direct
+	unset KV_DIR
+	start_server
+	streams | diff direct -
+}
+
+@test "a value that cannot be compared fails a stream that reaches it" {
+	kv-set o:2 '{"n":"three"}'
+	run -0 kv-search -w 'n>=0' -p o: -n 2
+	assert_output $'o:0\no:1'
+	run -65 kv-search -w 'n>=0' -p o:
+	assert_line --partial "cannot decide 'n>=0': 'o:2'"
 }
 
 @test "a number that cannot be summed is an error only if there is a group" {
@@ -86,6 +121,7 @@ questions() {
 	done
 	# More keys are read this way if all would have to be loaded otherwise.
 	seq -f 'some:%g	{"n":1}' 200 | kv-set --bulk
+	rm s/kv.live
 	for _ in 1 2 3; do
 		assert_equal "$(kv-search -p some: -c -w n=1)" 200
 	done
@@ -112,10 +148,12 @@ questions() {
 	seq 270000 | awk '{ printf "o:%d\t{\"id\":%d,\"g\":1}\n", $1, $1 }' |
 		kv-set --bulk
 	limited() {
-		set_attribute large user.kv.drafts 0
+		set_attribute large user.kv.members 0
 		prlimit --data=$((12 << 20)) kv-search "$@"
 	}
 	assert_equal "$(limited --sort -id -n 1)" o:270000
+	assert_equal "$(limited --columns id | wc -l)" 270000
+	assert_equal "$(limited -w g=1 | wc -l)" 270000
 	for n in 262144 262145; do
 		run -0 limited -w "id<=$n" --count-by g --sum g
 		assert_output "$(printf '1\t%d\t%d' $n $n)"
