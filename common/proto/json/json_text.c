@@ -165,75 +165,102 @@ void json_write_deadline(struct buf *out, uint64_t expires_ms)
 	buf_append_u64(out, expires_ms < last ? expires_ms : last);
 }
 
-static const char base64_digits[] =
-	"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+/* Base64 is converted in blocks of 12 bytes or 16 digits, without tables or
+ * branches. The last block is padded, and takes the same way. */
+typedef uint64_t words2 __attribute__((vector_size(16)));
+
+#define LOW_6_OF_16 UINT64_C(0x003f003f003f003f)
+#define LOW_12_OF_32 UINT64_C(0x00000fff00000fff)
+
+static inline words2 little_endian(words2 w)
+{
+	return (words2){le64toh(w[0]), le64toh(w[1])};
+}
+
+static inline void encode_block(const char *from, char *to)
+{
+	uint64_t first, second;
+	words2 w;
+	bytes16 v;
+
+	memcpy(&first, from, 8);
+	memcpy(&second, from + 4, 8);
+	w = (words2){be64toh(first) >> 16, be64toh(second) << 16 >> 16};
+	w = w >> 24 | (w & 0xffffff) << 32;
+	w = (w >> 12 & LOW_12_OF_32) | (w & LOW_12_OF_32) << 16;
+	w = (w >> 6 & LOW_6_OF_16) | (w & LOW_6_OF_16) << 8;
+	v = (bytes16)little_endian(w);
+	v += 'A' + ((v > 25) & ('a' - 'Z' - 1)) + ((v > 51) & ('0' - 'z' - 1)) +
+	     ((v > 61) & ('+' - '9' - 1)) + ((v > 62) & ('/' - '+' - 1));
+	memcpy(to, &v, 16);
+}
 
 void base64_write(struct buf *out, struct slice s)
 {
-	const unsigned char *p = (const unsigned char *)s.data;
-	size_t left = s.len;
-	char *to = buf_reserve(out, (s.len + 2) / 3 * 4);
+	size_t len = (s.len + 2) / 3 * 4, pad = len / 4 * 3 - s.len;
+	char *to = buf_reserve(out, len), last[16] = "";
 
 	if (to == NULL)
 		return;
-	for (; left >= 3; left -= 3, p += 3, to += 4) {
-		to[0] = base64_digits[p[0] >> 2];
-		to[1] = base64_digits[(p[0] & 3) << 4 | p[1] >> 4];
-		to[2] = base64_digits[(p[1] & 15) << 2 | p[2] >> 6];
-		to[3] = base64_digits[p[2] & 63];
-	}
-	if (left != 0) {
-		unsigned second = left == 2 ? p[1] : 0;
+	for (; s.len >= 12; s = slice_from(s, 12), to += 16)
+		encode_block(s.data, to);
+	if (s.len != 0) {
+		size_t digits = (s.len + pad) / 3 * 4 - pad;
 
-		to[0] = base64_digits[p[0] >> 2];
-		to[1] = base64_digits[(p[0] & 3u) << 4 | second >> 4];
-		to[2] = left == 2 ? base64_digits[(second & 15) << 2] : '=';
-		to[3] = '=';
+		memcpy(last, s.data, s.len);
+		encode_block(last, last);
+		memcpy(to, last, digits);
+		memset(to + digits, '=', pad);
 	}
-	buf_advance(out, (s.len + 2) / 3 * 4);
+	buf_advance(out, len);
 }
 
-/* The value of a digit; above 63 if it is none. */
-static unsigned base64_value(char c)
+/* Returns true for each character that is a digit. */
+static inline bytes16 decode_block(const char *from, char *to)
 {
-	if (c >= 'A' && c <= 'Z')
-		return (unsigned)(c - 'A');
-	if (c >= 'a' && c <= 'z')
-		return (unsigned)(c - 'a') + 26;
-	if (c >= '0' && c <= '9')
-		return (unsigned)(c - '0') + 52;
-	if (c == '+')
-		return 62;
-	return c == '/' ? 63 : 64;
+	bytes16 v, upper, lower, number, plus, slash;
+	uint64_t first, second;
+	words2 w;
+
+	memcpy(&v, from, 16);
+	upper = (v > 'A' - 1) & (v < 'Z' + 1);
+	lower = (v > 'a' - 1) & (v < 'z' + 1);
+	number = (v > '0' - 1) & (v < '9' + 1);
+	plus = v == '+';
+	slash = v == '/';
+	v += (upper & -'A') | (lower & (26 - 'a')) | (number & (52 - '0')) |
+	     (plus & (62 - '+')) | (slash & (63 - '/'));
+	w = little_endian((words2)v);
+	w = (w & LOW_6_OF_16) << 6 | (w >> 8 & LOW_6_OF_16);
+	w = (w & LOW_12_OF_32) << 12 | (w >> 16 & LOW_12_OF_32);
+	w = w << 40 | w >> 32 << 16;
+	first = htobe64(w[0]);
+	second = htobe64(w[1]);
+	memcpy(to, &first, 8);
+	memcpy(to + 6, &second, 6);
+	return upper | lower | number | plus | slash;
 }
 
 bool base64_decode(const char *from, size_t len, char *to, size_t *to_len)
 {
-	size_t pad = 0, n = 0;
+	bytes16 valid = ~(bytes16){0};
+	size_t pad, rest, n = 0;
+	char last[16];
 
 	*to_len = 0;
-	if (len % 4 != 0)
+	if (len == 0 || len % 4 != 0)
+		return len == 0;
+	pad = from[len - 1] != '=' ? 0 : from[len - 2] != '=' ? 1 : 2;
+	for (; len > 16; len -= 16, from += 16, n += 12)
+		valid &= decode_block(from, to + n);
+	memset(last, 'A', sizeof(last));
+	memcpy(last, from, len - pad);
+	valid &= decode_block(last, last);
+	rest = len / 4 * 3 - pad;
+	if (bytes16_first(~valid) != 16 || (pad != 0 && last[rest] != 0))
 		return false;
-	if (len != 0 && from[len - 1] == '=')
-		pad = from[len - 2] == '=' ? 2 : 1;
-	for (size_t i = 0; i < len; i += 4) {
-		size_t skip = i + 4 == len ? pad : 0;
-		unsigned a = base64_value(from[i]);
-		unsigned b = base64_value(from[i + 1]);
-		unsigned c = skip == 2 ? 0 : base64_value(from[i + 2]);
-		unsigned d = skip != 0 ? 0 : base64_value(from[i + 3]);
-		unsigned bits = a << 18 | b << 12 | c << 6 | d;
-
-		if ((a | b | c | d) > 63 || (skip == 2 && (bits & 0xffff)) ||
-		    (skip == 1 && (bits & 0xff)))
-			return false;
-		to[n++] = (char)(bits >> 16);
-		if (skip < 2)
-			to[n++] = (char)(bits >> 8);
-		if (skip < 1)
-			to[n++] = (char)bits;
-	}
-	*to_len = n;
+	memcpy(to + n, last, rest);
+	*to_len = n + rest;
 	return true;
 }
 

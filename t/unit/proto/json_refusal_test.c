@@ -4,6 +4,8 @@
  */
 #include "json_parse.h"
 
+#include "proto/json/json_text.h"
+
 struct refusal {
 	const char *line;
 	int code;
@@ -388,6 +390,64 @@ static void base64_is_strict(void)
 	CHECK_SLICE(req.keys[0], "\xfb\xff\xbf");
 }
 
+static const char base64_digits[] =
+	"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+/* RFC 4648, bit by bit. Returns the length. */
+static size_t slow_base64(const char *bytes, size_t len, char *to)
+{
+	size_t n = 0;
+
+	for (size_t bit = 0; bit < 8 * len; bit += 6) {
+		unsigned v = 0;
+
+		for (size_t i = bit; i < bit + 6; i++)
+			v = 2 * v + (i < 8 * len &&
+				     (bytes[i / 8] & 0x80 >> i % 8) != 0);
+		to[n++] = base64_digits[v];
+	}
+	while (n % 4 != 0)
+		to[n++] = '=';
+	return n;
+}
+
+static void base64_of_any_length_is_standard_and_decodes_in_place(void)
+{
+	char bytes[50], wanted[68];
+	struct buf text = {0};
+
+	for (size_t i = 0; i < 256 * sizeof(bytes); i++) {
+		size_t len = i / 256, n;
+
+		for (size_t j = 0; j < len; j++)
+			bytes[j] = (char)(i + 37 * j);
+		n = slow_base64(bytes, len, wanted);
+		buf_clear(&text);
+		base64_write(&text, slice_of(bytes, len));
+		CHECK(slice_eq(buf_slice(&text), slice_of(wanted, n)));
+		CHECK(base64_decode(text.data, text.len, text.data, &n));
+		CHECK(slice_eq(slice_of(text.data, n), slice_of(bytes, len)));
+	}
+	buf_release(&text);
+}
+
+static void base64_takes_only_digits_in_any_place(void)
+{
+	char text[40], bytes[30];
+	size_t n;
+
+	for (size_t i = 0; i < 256 * sizeof(text); i++) {
+		size_t at = i / 256;
+		char c = (char)i;
+
+		memset(text, 'A', sizeof(text));
+		text[at] = c;
+		CHECK_INT(base64_decode(text, sizeof(text), bytes, &n),
+			  (c != '\0' && strchr(base64_digits, c) != NULL) ||
+				  (c == '=' && at == sizeof(text) - 1));
+	}
+}
+
 static void a_bad_member_of_a_list_is_named_by_its_number(void)
 {
 	static const struct refusal table[] = {
@@ -531,6 +591,8 @@ TEST_MAIN(T(what_is_not_json_is_refused_with_the_place),
 	  T(types_and_ranges_are_checked), T(a_ttl_is_finite_and_above_zero),
 	  T(a_limit_is_a_whole_number_that_a_double_holds),
 	  T(if_version_is_digits_within_64_bits), T(base64_is_strict),
+	  T(base64_of_any_length_is_standard_and_decodes_in_place),
+	  T(base64_takes_only_digits_in_any_place),
 	  T(a_bad_member_of_a_list_is_named_by_its_number),
 	  T(keys_and_values_up_to_their_limits_pass),
 	  T(an_id_has_at_most_256_bytes), T(nesting_ends_at_32),
