@@ -457,7 +457,6 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 			mmap(NULL, sizeof(*rp->shared), PROT_READ | PROT_WRITE,
 			     MAP_SHARED | MAP_ANONYMOUS, -1, 0),
 		.caller = getpid(),
-		.parent = getpid(),
 		.group = getpgrp(),
 		.grace_end_ms = UINT64_MAX,
 	};
@@ -465,6 +464,7 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 
 	if (tree.shared == MAP_FAILED)
 		return err_sys(errno, "cannot run '%s'", command->name);
+	tree.parent = tree.caller;
 	*rp = (struct reaper){
 		.name = command->name,
 		.shared = tree.shared,

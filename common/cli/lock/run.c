@@ -51,11 +51,12 @@ struct run {
 	const struct guard *guard;
 	struct renewal *renewal; /* NULL: short commands need none */
 	struct reaper reaper;
-	sigset_t mask;	   /* for the command */
-	bool is_local;	   /* an on-demand server has granted the lock */
-	bool renews;	   /* it was tried to begin with that */
-	bool stopped;	   /* the command is */
-	bool told, killed; /* SIGTERM was sent, and SIGKILL */
+	sigset_t mask;		/* for the command */
+	uint64_t first_look_ms; /* at the directory, while the command runs */
+	bool is_local;		/* an on-demand server has granted the lock */
+	bool renews;		/* it was tried to begin with that */
+	bool stopped;		/* the command is */
+	bool told, killed;	/* SIGTERM was sent, and SIGKILL */
 };
 
 /* ---- renewing ---- */
@@ -273,8 +274,9 @@ static uint64_t mind_time(struct run *run)
 {
 	const struct client_lock *lock = run->lock;
 	const struct renewal *n = run->renewal;
-	bool lost = (n != NULL && n->lost) || is_discarded(run);
 	uint64_t now = lock_clock_ms();
+	bool lost = (n != NULL && n->lost) ||
+		    (now >= run->first_look_ms && is_discarded(run));
 	uint64_t from = n != NULL ? n->from_ms : lock->from_ms;
 	uint64_t term =
 		lost || run->reaper.overdue ? 0 : run->guard->board->term_ms;
@@ -313,7 +315,7 @@ static bool is_for_command(const siginfo_t *info)
 	return info->si_signo != SIGCHLD && !terminal_is_ignored(info);
 }
 
-/* A signal for a shared group may have ended the command before we saw it. */
+/* The command may have ended before we saw a signal, or because of it. */
 static void note_last_signals(struct command *command, const sigset_t *set)
 {
 	siginfo_t info;
@@ -348,8 +350,7 @@ static bool await(struct run *run, const sigset_t *set)
 		if (note_signal(run->command, &info) && run->stopped)
 			reaper_forward_signal(&run->reaper, SIGCONT);
 	}
-	if (run->command->in_our_group)
-		note_last_signals(run->command, set);
+	note_last_signals(run->command, set);
 	if ((run->reaper.expired || run->reaper.overdue) && !run->told)
 		report_loss(run, false);
 	if (!run->told && is_discarded(run))
@@ -409,6 +410,7 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 		.where = where,
 		.lock = lock,
 		.guard = guard,
+		.first_look_ms = lock_clock_ms() + LOOK_MS,
 	};
 	sigset_t set;
 	bool started;
@@ -427,9 +429,10 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 		program_complain();
 	command->never_ran = !started || guard->board->error != 0;
 	command->lost = run.told;
-	guard_until(guard, 0); /* a renewal may be waiting for its server */
-	if (run.renewal != NULL && !run.told)
+	if (run.renewal != NULL && !run.told) {
+		guard_until(guard, 0); /* it may be waiting for its server */
 		end_renewal(run.renewal);
+	}
 	guard_until(guard, 0);
 	status = started ? status_of(&run) : STATUS_CANNOT;
 	if (command->in_our_group)
