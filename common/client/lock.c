@@ -8,6 +8,7 @@
 #include "ops/ops.h"
 #include "txn/name.h"
 
+#include <assert.h>
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -72,30 +73,46 @@ static int keep_job(struct client_queue *q, const struct reply *reply)
 	return 0;
 }
 
-/* One request; its time runs from before it is sent. */
-static int ask(kv *db, struct client_lock *lock, uint64_t wait_ms)
+/* For the lock or, with `q`, for a job. It points to *change. */
+static struct request request_for(const struct client_lock *lock,
+				  const struct client_queue *q,
+				  struct change *change)
 {
-	struct client_queue *q = lock->token == 0 ? lock->queue : NULL;
-	struct change change = {.key = lock->name, .value = lock->holder};
 	struct request req = {
-		.op = OP_LOCK,
-		.changes = &change,
+		.op = q != NULL ? OP_TAKE : OP_LOCK,
+		.changes = change,
 		.nchanges = 1,
 		.ttl_ms = lock->ttl_ms,
-		.wait_ms = wait_ms,
-		.token = lock->token,
+		.token = q != NULL ? 0 : lock->token,
 	};
-	uint64_t began_ms = lock_clock_ms();
-	struct reply reply;
-	int r;
 
+	*change = (struct change){.key = lock->name, .value = lock->holder};
 	if (q != NULL) {
-		req.op = OP_TAKE;
 		req.range.prefix = q->prefix;
 		req.job.tries = q->limit;
 		req.job.dead = q->dead;
 		req.job.nested = q->nested;
-		change.condition = q->endless ? KV_ALWAYS : KV_IF_PRESENT;
+		change->condition = q->endless ? KV_ALWAYS : KV_IF_PRESENT;
+	}
+	return req;
+}
+
+/* One request; its time runs from before it is sent. */
+static int ask(kv *db, struct client_lock *lock, uint64_t wait_ms)
+{
+	struct client_queue *q = lock->token == 0 ? lock->queue : NULL;
+	struct change change;
+	struct request req = request_for(lock, q, &change);
+	uint64_t began_ms = lock_clock_ms();
+	struct reply reply;
+	int r;
+
+	req.wait_ms = wait_ms;
+	if (q != NULL && q->asked_ms != 0) {
+		assert(wait_ms == 0);
+		req.was_next = true;
+		began_ms = q->asked_ms;
+		q->asked_ms = 0;
 	}
 	r = client_ask(db, &req, &reply);
 	if (r == 0 && q != NULL)
@@ -227,6 +244,7 @@ struct release {
 	struct change change;
 	uint64_t pause_ms;
 	struct job_options job;
+	bool takes_next;
 	struct slice dead;
 };
 
@@ -240,9 +258,16 @@ static int unlock(kv *db, const struct client_lock *lock, struct release *how)
 		.ttl_ms = how->pause_ms,
 		.job = how->job,
 	};
+	uint64_t began_ms = lock_clock_ms();
+	struct change worker;
+	struct request take;
 	struct reply reply;
 	int r;
 
+	if (how->takes_next) {
+		take = request_for(lock, lock->queue, &worker);
+		req.next = &take;
+	}
 	how->change.value = lock->holder;
 	if (how->change.key.len == 0) {
 		req.range.prefix = lock->queue->prefix;
@@ -251,6 +276,8 @@ static int unlock(kv *db, const struct client_lock *lock, struct release *how)
 	r = client_ask(db, &req, &reply);
 	if (r == 0)
 		how->dead = reply.made;
+	if (r == 0 && how->takes_next)
+		lock->queue->asked_ms = began_ms;
 	return r;
 }
 
@@ -289,6 +316,7 @@ static int insist(kv *db, const struct client_lock *lock, struct release *how)
 
 	client_set_timeout(db, sixth < patience_ms ? sixth : patience_ms);
 	r = unlock(db, lock, how);
+	how->takes_next = false; /* after an outage it may not be wanted */
 	until = lock_clock_ms() + patience_ms;
 	while (passes(r) &&
 	       lock_clock_ms() < until + (client_server_is_delayed(db)
@@ -336,24 +364,27 @@ int lock_end_hold(kv *db, const struct client_lock *lock)
 	return r;
 }
 
-int lock_end_job(kv *db, const struct client_lock *lock)
+int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next)
 {
 	struct release how = {
 		.change.key = lock->name,
 		.change.condition = KV_IF_VERSION,
 		.change.if_version = lock->queue->version,
+		.takes_next = takes_next,
 	};
 
 	return insist(db, lock, &how);
 }
 
-int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
-		  bool gives_up, uint64_t pause_ms, struct slice *dead)
+int lock_fail_job(kv *db, const struct client_lock *lock, bool takes_next,
+		  uint8_t status, bool gives_up, uint64_t pause_ms,
+		  struct slice *dead)
 {
 	struct release how = {
 		.change.key = lock->name,
 		.pause_ms = pause_ms,
 		.job = {.end = JOB_EXITED, .status = status, .tries = gives_up},
+		.takes_next = takes_next,
 	};
 	int r = insist(db, lock, &how);
 

@@ -25,6 +25,9 @@ struct client_queue {
 	uint64_t version;
 	uint64_t tries;	    /* so often it was taken before, and not done */
 	bool wants_renewal; /* see job_outcome */
+	/* When the report of its end asked for the next one, which lock_take()
+	 * has yet to fetch; 0: it did not. */
+	uint64_t asked_ms;
 };
 
 struct client_lock {
@@ -73,15 +76,18 @@ int lock_report_death(kv *db, const struct client_lock *lock);
  * KV_ECONDITION: the lock is not on hold, and the text says why. */
 int lock_end_hold(kv *db, const struct client_lock *lock);
 
-/* The job is done, and its key goes in the step that frees the lock.
+/* The job is done, and its key goes in the step that frees the lock. With
+ * `takes_next`, the first request of the next lock_take() is pipelined after
+ * this one, and shares its sync; see client_queue.asked_ms.
  * KV_EUNREACHABLE: no server has answered for the kv's timeout. */
-int lock_end_job(kv *db, const struct client_lock *lock);
+int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next);
 
 /* The job has failed with this exit status. It is offered again after pause_ms,
  * or has been moved to the key *dead, which is valid until the next call on the
- * kv. Errors as above. */
-int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
-		  bool gives_up, uint64_t pause_ms, struct slice *dead);
+ * kv. Otherwise as above. */
+int lock_fail_job(kv *db, const struct client_lock *lock, bool takes_next,
+		  uint8_t status, bool gives_up, uint64_t pause_ms,
+		  struct slice *dead);
 
 struct change;
 

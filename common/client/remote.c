@@ -26,7 +26,8 @@
  *
  * A page of a scan is a read too. But if it continues a snapshot, which lives
  * in the server that began it, it is never asked for on another connection. A
- * distant server is asked for the following pages in advance.
+ * distant server is asked for the following pages in advance. A request.next is
+ * sent in advance too. Replies that nobody then asks for are discarded.
  */
 #include "client/transport.h"
 
@@ -41,6 +42,7 @@
 #include "proto/json/json.h"
 #include "types/part.h"
 
+#include <assert.h>
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <poll.h>
@@ -106,8 +108,8 @@ struct remote {
 	bool is_cut_off;     /* the last request was never acknowledged */
 	unsigned rtt_ms;     /* of the last connection */
 	bool lacks_next;     /* a server has had no buffers for CURSOR_NEXT */
-	unsigned ahead;	     /* unread replies to requests for CURSOR_NEXT */
-	bool has_next_page;  /* the first of them continues the last reply */
+	unsigned ahead;	     /* unread replies to requests sent in advance */
+	bool has_next;	     /* the first of them continues the last reply */
 	struct arena *arena;
 	/* Who writes, and how many writes there were; with several addresses.
 	 */
@@ -358,7 +360,8 @@ static int ask_ahead(struct remote *r, const struct request *req,
 	return e;
 }
 
-/* Empties the input, with the pages that nobody wants any more. 0 or errno. */
+/* Empties the input, with the replies that nobody wants any more. 0 or errno.
+ */
 static int discard_replies(struct remote *r, uint64_t *deadline_ms)
 {
 	static const struct request scan = {.op = OP_SCAN};
@@ -434,8 +437,10 @@ static int round_trip(struct remote *r, const struct request *req,
 		leave_node(r);
 		return code;
 	}
-	r->has_next_page = code == 0 && req->reads_ahead && reply->code == 0 &&
-			   reply->cursor.len != 0;
+	r->ahead += req->next != NULL;
+	r->has_next = code == 0 && reply->code == 0 &&
+		      (req->next != NULL ||
+		       (req->reads_ahead && reply->cursor.len != 0));
 	if (sent < r->out.len || code != 0)
 		disconnect(r);
 	if (code != 0 && request_is_write(req))
@@ -711,9 +716,15 @@ static int remote_ask(struct transport *t, const struct request *req,
 	named.wants_progress = asks_for_progress(r, req);
 	buf_clear(&r->out);
 	json_request_write(&r->out, &named, now_for(req));
+	if (req->next != NULL) {
+		assert(request_traits(req)->repeats &&
+		       request_traits(req->next)->repeats);
+		json_request_write(&r->out, req->next, now_for(req->next));
+	}
 	if (buf_failed(&r->out))
 		return err_sys(ENOMEM, "cannot build the request");
-	r->is_sent = r->ahead != 0 && r->has_next_page && req->reads_ahead;
+	r->is_sent = r->ahead != 0 && r->has_next &&
+		     (req->reads_ahead || req->was_next);
 	if (r->is_sent)
 		r->ahead--;
 	else if (discard_replies(r, &deadline_ms) != 0 ||

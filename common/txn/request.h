@@ -363,6 +363,12 @@ struct request {
 	struct slice lock;
 	uint64_t token;
 	struct request_once once;
+	/* Of a client: a request that is pipelined after this one, so that both
+	 * share a group commit; or NULL. Both must be safe to repeat, and it
+	 * may not be sent at all. To get its reply, ask for it next, with
+	 * `was_next`. */
+	const struct request *next;
+	bool was_next;
 	bool debug_unreliable;
 	/* Joined writes: they fail, without effect, if they would have to wait.
 	 */

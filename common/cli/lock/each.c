@@ -3,7 +3,8 @@
  *
  * The server chooses the job, locks it and counts the attempt in one step.
  * Success is reported by deleting the key in the step that frees the lock, so a
- * job that was done is not offered again, and no other is lost.
+ * job that was done is not offered again, and no other is lost. A worker that
+ * goes on asks for its next job with that report, so both share one sync.
  */
 #include "cli/program.h"
 
@@ -75,10 +76,10 @@ static int open_value(const struct each *each)
 	ssize_t n = 0;
 
 	while (fd >= 0 && at < len && n >= 0) {
-		n = write(fd, q->value.data + at, len - at);
+		n = pwrite(fd, q->value.data + at, len - at, (off_t)at);
 		at += n > 0 ? (size_t)n : 0;
 	}
-	if (fd >= 0 && n >= 0 && lseek(fd, 0, SEEK_SET) == 0)
+	if (fd >= 0 && n >= 0)
 		return fd;
 	err_sys(errno, "cannot pass the job to the command");
 	if (fd >= 0)
@@ -116,7 +117,7 @@ static int run_job(const struct each *each, kv *db, const struct guard *guard,
 	return status;
 }
 
-static int put_off(const struct each *each, kv *db, int status)
+static int put_off(const struct each *each, kv *db, int status, bool goes_on)
 {
 	uint64_t attempt = each->lock->queue->tries + 1;
 	uint64_t pause_ms = job_backoff_ms(each->lock->holder, attempt);
@@ -124,8 +125,8 @@ static int put_off(const struct each *each, kv *db, int status)
 	char value[KEY_TEXT_MAX + 8] = "";
 	bool gives_up = each->gives_up_on[(uint8_t)status];
 	struct slice dead = {0};
-	int r = lock_fail_job(db, each->lock, (uint8_t)status, gives_up,
-			      pause_ms, &dead);
+	int r = lock_fail_job(db, each->lock, goes_on, (uint8_t)status,
+			      gives_up, pause_ms, &dead);
 
 	each->tally->failures++;
 	each->tally->given_up += dead.len != 0;
@@ -151,13 +152,14 @@ static int report(const struct each *each, kv *db, struct command *command,
 		  int status)
 {
 	bool stopped = command->asked != 0;
+	bool goes_on = !stopped && !each->tally->draining;
 	char text[KEY_TEXT_MAX];
 	int r = 0;
 
 	if (status == 0)
-		r = lock_end_job(db, each->lock);
+		r = lock_end_job(db, each->lock, goes_on);
 	else if (!stopped)
-		r = put_off(each, db, status);
+		r = put_off(each, db, status, goes_on);
 	each->tally->done += r == 0 && status == 0;
 	command->silent = r == KV_EUNREACHABLE;
 	if (r != 0 && status == 0)
@@ -258,7 +260,8 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 	command->drain_signal = each->drain_signal;
 	catch_drain(each);
 	pthread_sigmask(SIG_SETMASK, NULL, &mask);
-	while (!tally->draining) {
+	/* A job that was asked for has its attempt counted, so it runs. */
+	while (!tally->draining || each->lock->queue->asked_ms != 0) {
 		int r = take(each, db);
 		bool goes_on;
 
