@@ -329,8 +329,9 @@ static void purge(struct locks *l, struct lease *job, uint64_t now)
 	};
 	struct reply reply;
 
-	locks_spend(l, PURGE_COST);
 	locks_execute(l, &req, &reply);
+	if (reply.code != 0 || !reply.job.is_gone)
+		locks_spend(l, PURGE_COST);
 	l->stalled = reply.code != 0 && reply.code != KV_EDAMAGED;
 	lease_set_state(&l->leases, job, reply.code != 0 || reply.job.has_state,
 			l->stalled);

@@ -340,6 +340,7 @@ static int purge(struct txn *t, const struct request *req, struct slice key,
 			? JOB_SAME
 			: job_find(t, name, &s, &job);
 	reply->job.has_state = match == JOB_SAME || match == JOB_DAMAGED;
+	reply->job.is_gone = match == JOB_DELETED;
 	if (reply->job.has_state)
 		return 0;
 	reply->count = waits;

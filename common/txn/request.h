@@ -308,6 +308,7 @@ struct job_outcome {
 	uint64_t wall_ms; /* when jobs were restored */
 	uint32_t attempts;
 	bool has_state;
+	bool is_gone;	    /* a purge: there was no job to read */
 	bool wants_renewal; /* a take: to confirm that the job has arrived */
 	bool moved; /* to its dead-letter key; with an error: that was tried */
 	struct slice dead; /* that key; only until the next request */
