@@ -1,8 +1,11 @@
 /*
  * kv-queue_retry.c - see kv-queue_retry.h.
  *
- * Each move is one conditional write, so a job is never lost or doubled. It
- * gets its old name back, and with that its place in the queue.
+ * Many moves are one conditional write, so they share a sync, and a job is
+ * never lost or doubled. It gets its old name back, and with that its place in
+ * the queue. A write that is refused is bisected, down to the jobs that are at
+ * fault. That also meets a server's size limit, and Ceph's need for a single
+ * hash tag.
  */
 #include "kv-queue_retry.h"
 
@@ -10,70 +13,39 @@
 #include "cli/program.h"
 #include "client/client.h"
 #include "txn/name.h"
+#include "types/part.h"
+
+#include <sys/param.h>
+
+#define WRITE_JOBS 1000u
+
+struct move {
+	struct change from, to;
+};
+_Static_assert(sizeof(struct move) == 2 * sizeof(struct change),
+	       "an array of moves is one of changes");
 
 struct retry {
 	kv *db;
 	const struct client_queue *queue;
 	struct out *out;
-	struct buf name; /* in the queue */
-	struct buf page; /* dead letters, each with its length in front */
+	struct buf moves; /* that are not written yet: about a page of a scan */
+	struct arena memory; /* of their keys and values */
 	bool moved, missed;
 };
 
-static int write_move(struct retry *t, struct slice key, const struct item *job)
+static bool is_about_job(int r)
 {
-	struct change changes[] = {
-		{key, .kind = CHANGE_DELETE, .condition = KV_IF_VERSION,
-		 .if_version = job->version},
-		{buf_slice(&t->name), job->value, job->vector, job->expires_ms,
-		 .condition = KV_IF_ABSENT},
-	};
-	const struct request req = {.op = OP_BULK_SET,
-				    .changes = changes,
-				    .nchanges = 2,
-				    .exact_deadlines = true};
-	struct reply reply;
-
-	return client_ask(t->db, &req, &reply);
-}
-
-static int move(struct retry *t, struct slice key)
-{
-	struct slice dead = t->queue->dead;
-	struct item job = {0};
-	struct arena memory = {0};
-	int r;
-
-	if (!slice_has_prefix(key, dead))
-		return err_set(KV_ENOTFOUND,
-			       "it does not begin with the --dead prefix '%s'",
-			       key_text(dead, (char[KEY_TEXT_MAX]){0}));
-	buf_clear(&t->name);
-	buf_append_slice(&t->name, t->queue->prefix);
-	buf_append(&t->name, key.data + dead.len, key.len - dead.len);
-	r = buf_failed(&t->name) ? err_set(KV_ENOMEM, "out of memory")
-				 : client_get_string(t->db, key, &memory, &job);
-	if (r == 0)
-		r = job.found ? write_move(t, key, &job)
-			      : err_set(KV_ENOTFOUND, "there is no such key");
-	arena_release(&memory);
-	return r;
+	return r == KV_ENOTFOUND || r == KV_ECONDITION || r == KV_EDAMAGED ||
+	       r == KV_EDATA;
 }
 
 /* A job that cannot be moved does not hold up the others. */
-static int retry_one(struct retry *t, struct slice key)
+static int pass_over(struct retry *t, struct slice key, int r)
 {
 	char text[KEY_TEXT_MAX];
-	int r = move(t, key);
 
-	if (r == 0) {
-		t->moved = true;
-		record_escape(&t->out->buf, buf_slice(&t->name));
-		buf_append_char(&t->out->buf, '\n');
-		return out_step(t->out);
-	}
-	if (r != KV_ENOTFOUND && r != KV_ECONDITION && r != KV_EDAMAGED &&
-	    r != KV_EDATA)
+	if (!is_about_job(r))
 		return r;
 	err_set(0, "cannot retry '%s': %s", key_text(key, text), err_text());
 	program_complain();
@@ -81,51 +53,149 @@ static int retry_one(struct retry *t, struct slice key)
 	return 0;
 }
 
-static int note_key(void *arg, const struct item *item)
+static int write_moves(struct retry *t, struct move *moves, size_t n)
 {
-	struct retry *t = arg;
+	const struct request req = {.op = OP_BULK_SET,
+				    .changes = (struct change *)moves,
+				    .nchanges = 2 * n,
+				    .exact_deadlines = true};
+	struct reply reply;
+	int r = client_ask(t->db, &req, &reply);
 
-	if (!t->queue->nested && !name_covers(t->queue->dead, item->key))
-		return 0;
-	buf_append(&t->page, &item->key.len, sizeof(item->key.len));
-	buf_append_slice(&t->page, item->key);
-	return buf_failed(&t->page) ? err_set(KV_ENOMEM, "out of memory") : 0;
+	if (n > 1 && (is_about_job(r) || r == KV_EUSAGE || r == KV_ETOOBIG ||
+		      r == KV_EPERM || r == KV_EFULL)) {
+		r = write_moves(t, moves, n / 2);
+		return r != 0 ? r : write_moves(t, moves + n / 2, n - n / 2);
+	}
+	if (r != 0)
+		return pass_over(t, moves->from.key, r);
+	t->moved = true;
+	for (size_t i = 0; i < n; i++) {
+		record_escape(&t->out->buf, moves[i].to.key);
+		buf_append_char(&t->out->buf, '\n');
+	}
+	return out_step(t->out);
 }
 
-static int retry_page(void *arg)
+static int write_all(void *arg)
 {
 	struct retry *t = arg;
-	size_t len;
+	struct move *moves = (struct move *)t->moves.data;
+	size_t n = t->moves.len / sizeof(*moves);
 	int r = 0;
 
-	for (size_t at = 0; r == 0 && at < t->page.len;
-	     at += sizeof(len) + len) {
-		memcpy(&len, t->page.data + at, sizeof(len));
-		r = retry_one(t,
-			      slice_of(t->page.data + at + sizeof(len), len));
-	}
-	buf_clear(&t->page);
+	for (size_t i = 0; r == 0 && i < n; i += WRITE_JOBS)
+		r = write_moves(t, moves + i, MIN(n - i, WRITE_JOBS));
+	buf_clear(&t->moves);
+	arena_release(&t->memory);
 	return r;
+}
+
+static struct slice copy_to(char **at, struct slice s)
+{
+	if (s.len != 0)
+		memcpy(*at, s.data, s.len);
+	*at += s.len;
+	return slice_of(*at - s.len, s.len);
+}
+
+static int add_move(struct retry *t, const struct item *job)
+{
+	struct slice prefix = t->queue->prefix;
+	struct slice rest = slice_from(job->key, t->queue->dead.len);
+	char *at = arena_alloc(&t->memory, 1,
+			       item_bytes(job) + prefix.len + rest.len);
+	struct move m = {
+		{.kind = CHANGE_DELETE,
+		 .condition = KV_IF_VERSION,
+		 .if_version = job->version},
+		{.expires_ms = job->expires_ms, .condition = KV_IF_ABSENT},
+	};
+
+	if (at == NULL)
+		return err_no_memory("the dead letters");
+	m.from.key = copy_to(&at, job->key);
+	m.to.key = copy_to(&at, prefix);
+	m.to.key.len += copy_to(&at, rest).len;
+	m.to.value = copy_to(&at, job->value);
+	m.to.vector = copy_to(&at, job->vector);
+	buf_append(&t->moves, &m, sizeof(m));
+	return buf_failed(&t->moves) ? err_no_memory("the dead letters") : 0;
+}
+
+static int add_scanned(void *arg, const struct item *item)
+{
+	struct retry *t = arg;
+	char text[KEY_TEXT_MAX];
+	int r;
+
+	if (!item_is_last(item) ||
+	    (!t->queue->nested && !name_covers(t->queue->dead, item->key)))
+		return 0;
+	if (item->part)
+		r = err_set(KV_EDATA, "'%s' holds a collection, not a string",
+			    key_text(item->key, text));
+	else
+		r = item->damaged ? client_damaged(item) : add_move(t, item);
+	return pass_over(t, item->key, r);
+}
+
+/* A key that is named twice is gone by the second time. */
+static bool must_write_before(const struct retry *t, struct slice key)
+{
+	const struct move *moves = (const struct move *)t->moves.data;
+	size_t n = t->moves.len / sizeof(*moves), bytes = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (slice_eq(moves[i].from.key, key))
+			return true;
+		bytes += change_bytes(&moves[i].to);
+	}
+	return n == WRITE_JOBS || bytes >= REQUEST_PAGE_MAX;
+}
+
+static int add_named(struct retry *t, struct slice key)
+{
+	struct slice dead = t->queue->dead;
+	struct arena memory = {0};
+	struct item job = {0};
+	int r = must_write_before(t, key) ? write_all(t) : 0;
+
+	if (r != 0)
+		return r;
+	r = slice_has_prefix(key, dead)
+		    ? client_get_string(t->db, key, &memory, &job)
+		    : err_set(KV_ENOTFOUND,
+			      "it does not begin with the --dead prefix '%s'",
+			      key_text(dead, (char[KEY_TEXT_MAX]){0}));
+	if (r == 0)
+		r = job.found ? add_move(t, &job)
+			      : err_set(KV_ENOTFOUND, "there is no such key");
+	arena_release(&memory);
+	return pass_over(t, key, r);
 }
 
 int retry_jobs(kv *db, const struct client_queue *queue, char *const *keys,
 	       struct out *out)
 {
-	const struct range all = {.prefix = queue->dead, .keys_only = true};
+	const struct range all = {.prefix = queue->dead};
 	struct retry t = {.db = db, .queue = queue, .out = out};
 	int r = 0;
 
 	if (keys[0] == NULL)
-		r = client_scan(db, &all, SCAN_DAMAGED | SCAN_INTERLEAVED,
-				note_key, retry_page, &t);
+		r = client_scan(db, &all,
+				SCAN_EXACT | SCAN_DAMAGED | SCAN_INTERLEAVED,
+				add_scanned, write_all, &t);
 	for (; r == 0 && *keys != NULL; keys++)
-		r = retry_one(&t, slice_str(*keys));
+		r = add_named(&t, slice_str(*keys));
+	if (r == 0)
+		r = write_all(&t);
 	if (r == 0 && !t.moved &&
 	    slice_has_prefix(queue->prefix, slice_str("dead:"))) {
 		err_set(0, "name the queue's own prefix, without 'dead:'");
 		program_complain();
 	}
-	buf_release(&t.name);
-	buf_release(&t.page);
+	buf_release(&t.moves);
+	arena_release(&t.memory);
 	return r == 0 && (t.missed || !t.moved) ? KV_ENOTFOUND : r;
 }

@@ -214,6 +214,19 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	run -2 kv-backup --follow archive
 }
 
+@test "kv-queue retries dead letters of one hash tag or many, and runs them" {
+	start_server
+	seq -f 'dead:{q}:%04g' 1500 | sed 's/$/\tv/' | kv-set --bulk
+	kv-set '{q}:0700' newer
+	run -1 --separate-stderr kv-queue retry '{q}:'
+	assert_equal "${#lines[@]}" 1499
+	assert_equal "$(kv-get -k -p dead:)" 'dead:{q}:0700'
+	seq -f 'dead:any:{%g}' 9 | sed 's/$/\tv/' | kv-set --bulk --per-tag
+	assert_equal "$(kv-queue retry any:)" "$(seq -f 'any:{%g}' 9)"
+	seq 20 | kv-queue add --lines '{w}:'
+	assert_equal "$(kv-queue work --arg '{w}:' echo)" "$(seq 20)"
+}
+
 @test "kv-ls, kv-edit, kv-queue, kv-env and kv-stat work through a front end" {
 	start_server
 	seq 1000 1999 | sed 's/.*/{u}:&\tvalue/' | kv-set --bulk

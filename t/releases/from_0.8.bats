@@ -84,6 +84,23 @@ add_older() {
 	eventually has_writes -a "127.0.0.1:${ports[n4]}" --stale-ok
 }
 
+@test "each job runs once through any node of a mixed Raft cluster" {
+	plan_cluster 3
+	start_node n1
+	for node in n2 n3; do start_older $node; done
+	await_cluster
+	for leader in n1 n2; do
+		eventually kv-cluster transfer -a "127.0.0.1:${ports[n1]}" $leader
+		for node in n1 n2 n3; do
+			export KV_ADDR=127.0.0.1:${ports[$node]}
+			seq 20 | kv-queue add --lines q:
+			run -1 kv-queue work -t 60 --tries 1 q: false
+			kv-queue retry -t 60 q:
+			assert_equal "$(kv-queue work -t 60 --arg q: echo)" "$(seq 20)"
+		done
+	done
+}
+
 @test "a node of 0.8.0 is added to a mixed Raft cluster" {
 	bulk='' add_older
 }
