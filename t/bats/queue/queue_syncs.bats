@@ -43,11 +43,12 @@ attempts() {
 }
 
 # bats test_tags=full
-@test "they share a sync through each node of a Raft cluster" {
+@test "retry and work share their syncs through each node of a Raft cluster" {
 	start_cluster 3
 	for node in n1 n2 n3; do
 		export KV_ADDR=127.0.0.1:${ports[$node]}
-		numbered q: 30 | kv-set --bulk
+		numbered dead:q: 30 | kv-set --bulk
+		syncs_at_most 10 -0 kv-queue retry -t 60 q:
 		syncs_at_most 45 -0 kv-queue work -t 60 --arg q: echo
 		assert_output "$(seq 30)"
 	done
