@@ -308,6 +308,7 @@ struct job_outcome {
 	uint64_t wall_ms; /* when jobs were restored */
 	uint32_t attempts;
 	bool has_state;
+	bool is_gone;	    /* a purge: there was no job to read */
 	bool wants_renewal; /* a take: to confirm that the job has arrived */
 	bool moved; /* to its dead-letter key; with an error: that was tried */
 	struct slice dead; /* that key; only until the next request */
@@ -363,6 +364,12 @@ struct request {
 	struct slice lock;
 	uint64_t token;
 	struct request_once once;
+	/* Of a client: a request that is pipelined after this one, so that both
+	 * share a group commit; or NULL. Both must be safe to repeat, and it
+	 * may not be sent at all. To get its reply, ask for it next, with
+	 * `was_next`. */
+	const struct request *next;
+	bool was_next;
 	bool debug_unreliable;
 	/* Joined writes: they fail, without effect, if they would have to wait.
 	 */
