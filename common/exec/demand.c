@@ -37,7 +37,7 @@ static enum reach bring_for_search(struct bringing *b,
 	if (!liveness_narrow(b->s, prefix, NARROW_KEYS) &&
 	    !liveness_restore(b->s) &&
 	    !liveness_narrow(b->s, prefix, NARROW_KEYS_MAX) &&
-	    (b->s->duties.writes || !liveness_rebuild(b->s)))
+	    !liveness_rebuild(b->s))
 		return REACH_ALL;
 	bring_named(b, query->like);
 	if (query->near.len != 0 || query->like.len != 0)

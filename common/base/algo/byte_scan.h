@@ -63,10 +63,9 @@ __attribute__((always_inline)) static inline const char *byte_scan(
 	const char *at, const char *end, bytes16 (*stops)(bytes16 v))
 {
 	bytes16 v;
-	size_t n;
+	size_t n = (size_t)(end - at);
 
-	if (end - at < 16) {
-		n = (size_t)(end - at);
+	if (n < 16) {
 		if (n >= 4)
 			return at + (n >= 8 ? scan_halves(at, n, 8, stops)
 					    : scan_halves(at, n, 4, stops));

@@ -94,7 +94,7 @@ bool mixture_is_plain(const struct value_mixture *c)
 
 bool mixture_is_pure(const struct scope *s, uint64_t path)
 {
-	struct value_mixture c;
+	struct value_mixture c = {0};
 
 	c.counts[SCALAR_ZERO] =
 		has_terms(s, path, SCALAR_NEGATIVE, SCALAR_POSITIVE);

@@ -282,8 +282,9 @@ void liveness_save(struct store *s)
 	if (!home.writable || s->ident.replicated || s->ident.registers ||
 	    s->health.failed != 0 || s->health.incomplete)
 		return;
-	if (has_imported(s) && (store_is_partial(s) ? !liveness_rebuild(s)
-						    : store_know_live(s) != 0))
+	if (has_imported(s) &&
+	    (store_is_partial(s) ? !liveness_rebuild_to_save(s)
+				 : store_know_live(s) != 0))
 		return;
 	if (!v->tracked && (!v->snapshot.valid || v->snapshot.saved))
 		return;

@@ -268,7 +268,7 @@ static int mark_batch(struct store *s, uint64_t now)
 	return r;
 }
 
-bool liveness_rebuild(struct store *s)
+bool liveness_rebuild_to_save(struct store *s)
 {
 	struct live_snapshot *snap = &s->segs.live.snapshot;
 	uint64_t now = store_expiry_clock(s);
@@ -287,6 +287,11 @@ bool liveness_rebuild(struct store *s)
 		r = 0;
 	snap->valid = r == 0 && liveness_list_extents(s);
 	return snap->valid;
+}
+
+bool liveness_rebuild(struct store *s)
+{
+	return !s->duties.writes && liveness_rebuild_to_save(s);
 }
 
 /* Appends their locations. Chunks would need bits too. */

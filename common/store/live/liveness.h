@@ -36,10 +36,12 @@ bool liveness_restore(struct store *s);
  * the bits of the keys with that prefix. False: they are more than `most`, or
  * cannot be listed. */
 bool liveness_narrow(struct store *s, struct slice prefix, size_t most);
-/* Or: builds the bitmaps in one pass over the segments' indexes. A writer may
- * only save those, as it would not log the expiries that they hide. False: the
+/* Or: builds the bitmaps in one pass over the segments' indexes. False: the
  * keys have to be loaded, or that is cheaper than further passes. */
 bool liveness_rebuild(struct store *s);
+/* The same for a writer, which may only save these bitmaps: it would not log
+ * the expiries that they hide. */
+bool liveness_rebuild_to_save(struct store *s);
 
 static inline struct live_extent *live_extents(const struct store *s, size_t *n)
 {

@@ -59,16 +59,20 @@ start_guarded() {
 	awk 'BEGIN { for (i = 0; i < 900000; i++)
 		printf "%s%d.%d", i ? "," : "{\"a\":[", i % 997, i / 997
 		print "]}" }' | kv-set secret -
+	for _ in 1 2 3; do
+		assert_equal "$(as deploy kv-search -w w=hello)" app:1
+	done
 	for _ in 1 2; do
-		run ! as deploy kv-search -w w=hello
+		run ! as deploy kv-search -w w=hello hello
 		assert_output 'kv-search: cannot search: the index needs more memory'
 		assert_equal "$(kv-search hello)" app:1
+		assert_equal "$(kv-search -w a=996.5)" secret
 	done
 	# The search begins while the deletion may still be rolled back.
 	run talk '{"op":"delete","key":"secret"}' \
-		'{"op":"search_full_text","where":["w=hello"]}'
+		'{"op":"search_full_text","query":"hello","where":["w=hello"]}'
 	assert_line --index 1 --partial '"app:1"'
-	assert_equal "$(as deploy kv-search -w w=hello)" app:1
+	assert_equal "$(as deploy kv-search -w w=hello hello)" app:1
 }
 
 @test "over TCP nobody can do anything without a token; the Unix socket is the owner's" {

@@ -29,12 +29,13 @@ static struct slice next_value(void)
 		"{\"city\":1}"};
 	static const char bytes[] = "\"\\{}[],: 019.e-ny";
 	static const char *sample;
+	static char *text;
 	size_t len;
-	char *text;
 
 	if (sample == NULL || draw(8) == 0)
 		sample = samples[draw(sizeof(samples) / sizeof(*samples))];
 	len = strlen(sample) - (draw(16) == 0 ? draw(8) : 0);
+	free(text);
 	text = malloc(len);
 	CHECK(text != NULL);
 	memcpy(text, sample, len);
@@ -66,7 +67,6 @@ static void a_reused_reader_finds_what_a_new_one_does(void)
 			CHECK_INT(reused.text.len, fresh.text.len);
 		}
 		CHECK(!json_values_next(&reused));
-		free((void *)(uintptr_t)value.data);
 	}
 	CHECK(valid > 30000);
 }
@@ -98,7 +98,6 @@ static void a_glimpse_that_dismisses_has_seen_every_scalar(void)
 			CHECK(seen.len != 0 &&
 			      memmem(seen.data, seen.len, &reused.text,
 				     sizeof(reused.text)) != NULL);
-		free((void *)(uintptr_t)value.data);
 	}
 	CHECK(dismissed > 5000);
 	buf_release(&seen);
