@@ -207,8 +207,9 @@ power_cuts() {
 
 # storm MODE
 storm() {
-	run -0 kv-crashtest cluster --mode "$1" --duration 6 --clients 6 \
+	run kv-crashtest cluster --mode "$1" --duration 6 --clients 6 \
 		--keys 60 --dir . --history seen
+	assert_success
 	assert_line --regexp '^acked=[1-9][0-9]* lost=0 lost_pct=0.00%$'
 	assert_line 'Result: PASS (100% durability for acknowledged writes)'
 	run -0 kv-crashtest verify seen

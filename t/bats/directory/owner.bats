@@ -8,7 +8,7 @@ setup() {
 
 # Of servers in the background, if a test has failed before it ended them.
 clean_up() {
-	[ ! -s s/kv-serve.pid ] || kill -KILL "$(cat s/kv-serve.pid)" || true
+	[ ! -s s/kv-serve.pid ] || kill_own "$(cat s/kv-serve.pid)" || true
 }
 
 # others_exist - programs can be run as users and in groups that have no name.

@@ -13,7 +13,7 @@ clean_up() {
 
 	touch "$BATS_TEST_TMPDIR/enough"
 	while read -r file; do
-		kill -KILL "$(cat "$file")" 2>/dev/null || true
+		kill_own "$(cat "$file")" || true
 	done < <(find "$BATS_TEST_TMPDIR" -name kv-serve.pid)
 }
 

@@ -14,7 +14,7 @@ clean_up() {
 	local file
 
 	for file in ./*/kv-serve.pid; do
-		[ ! -e "$file" ] || kill -KILL "$(cat "$file")" 2>/dev/null || true
+		[ ! -e "$file" ] || kill_own "$(cat "$file")" || true
 	done
 }
 

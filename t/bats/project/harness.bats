@@ -184,3 +184,12 @@ files_of_tier() {
 	assert_line 'bench.123456: does not belong at the top level'
 	assert_line 't/store.log: is larger than 256 KiB'
 }
+
+@test "a teardown spares a process of another test file that has reused a pid" {
+	TEST_REPORTS=elsewhere tail -f /dev/null 3>&- &
+	stranger=$!
+	eventually grep -qa TEST_REPORTS=elsewhere "/proc/$stranger/environ"
+	run -1 kill_own "$stranger"
+	TEST_REPORTS=elsewhere kill_own "$stranger"
+	wait "$stranger" || [ $? -eq 137 ]
+}

@@ -250,12 +250,23 @@ need_lua() {
 	[ "${KV_TEST_LUA:-}" != none ] || skip 'built without Lua'
 }
 
+# kill_own PID - SIGKILL for a process that may have ended long ago. Fails if it
+# has, or if a process of another test file has got its number since.
+kill_own() {
+	local -a environment=()
+
+	{ mapfile -d '' environment <"/proc/$1/environ"; } 2>/dev/null || true
+	[[ " ${environment[*]} " != *" TEST_REPORTS="* ||
+		" ${environment[*]} " == *" TEST_REPORTS=${TEST_REPORTS-} "* ]] || return 1
+	kill -KILL "$1" 2>/dev/null
+}
+
 # A suite that has more to clean up defines clean_up().
 teardown() {
 	local pid
 
 	for pid in "${servers[@]}"; do
-		kill -KILL "$pid" 2>/dev/null || continue
+		kill_own "$pid" || continue
 		wait "$pid" 2>/dev/null || true
 	done
 	kv_teardown

@@ -16,7 +16,7 @@ clean_up() {
 
 	kv-cluster stop --timeout 10 >/dev/null 2>&1 || true
 	for file in cluster_data/*/kv-serve.pid; do
-		[ ! -e "$file" ] || kill -KILL "$(cat "$file")" || true
+		[ ! -e "$file" ] || kill_own "$(cat "$file")" || true
 	done
 }
 
