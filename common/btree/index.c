@@ -21,6 +21,8 @@
  */
 #include "btree/index_node.h"
 
+#include "base/algo/prefetch.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -110,7 +112,7 @@ static void prefetch_deep(const struct node *nd)
 {
 #pragma GCC unroll 20
 	for (size_t line = 0; line < 20; line++)
-		__builtin_prefetch(node_at(nd, line * CACHE_LINE));
+		cache_prefetch(node_at(nd, line * CACHE_LINE));
 }
 
 /* node_search() that first tries to continue a run of appends. */
@@ -262,7 +264,7 @@ void index_next(struct index_cursor *cur)
 	stand(cur, cur->ix, leaf->next, 0);
 	if (cur->valid && leaf->next->next != NULL)
 		for (size_t at = 0; at < NODE_SIZE; at += CACHE_LINE)
-			__builtin_prefetch(node_at(leaf->next->next, at));
+			cache_prefetch(node_at(leaf->next->next, at));
 }
 
 void index_prev(struct index_cursor *cur)

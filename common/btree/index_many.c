@@ -9,6 +9,8 @@
  */
 #include "btree/index_node.h"
 
+#include "base/algo/prefetch.h"
+
 /* As many as keep the memory system busy without washing each other's lines
  * out of the first-level cache. */
 #define GROUP 16u
@@ -23,12 +25,12 @@ static void get_in_leaves(const struct index *ix, struct node *const *leaf,
 
 	for (size_t i = 0; i < n; i++) {
 		at[i] = node_guess(leaf[i], keys[i]);
-		__builtin_prefetch(node_slots(leaf[i]) + at[i]);
-		__builtin_prefetch(node_values(leaf[i]) + at[i]);
+		cache_prefetch(node_slots(leaf[i]) + at[i]);
+		cache_prefetch(node_values(leaf[i]) + at[i]);
 	}
 	for (size_t i = 0; i < n; i++)
 		if (at[i] < leaf[i]->n)
-			__builtin_prefetch(
+			cache_prefetch(
 				node_at(leaf[i], node_slots(leaf[i])[at[i]]));
 	for (size_t i = 0; i < n; i++) {
 		struct index_place *p = &places[i];

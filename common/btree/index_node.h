@@ -26,6 +26,7 @@
 #ifndef STORE_INDEX_NODE_H
 #define STORE_INDEX_NODE_H
 
+#include "base/algo/prefetch.h"
 #include "btree/index.h"
 
 #include <stdint.h>
@@ -352,7 +353,7 @@ static inline void node_prefetch(const struct node *nd)
 {
 #pragma GCC unroll 6
 	for (size_t line = 0; line < 6; line++)
-		__builtin_prefetch(node_at(nd, line * CACHE_LINE));
+		cache_prefetch(node_at(nd, line * CACHE_LINE));
 }
 
 /* The child of nd that the key leads to. */

@@ -3,6 +3,7 @@
  */
 #include "segment/segment_index.h"
 
+#include "base/algo/prefetch.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "segment/key_filter.h"
@@ -122,7 +123,7 @@ static int add_entries(struct writer *w, const struct refs *refs)
 
 	for (size_t i = 0; i < refs->count && r == 0; i++) {
 		if (i + ITEMS_AHEAD < refs->count)
-			__builtin_prefetch(refs->list[i + ITEMS_AHEAD].at);
+			cache_prefetch(refs->list[i + ITEMS_AHEAD].at);
 		r = add_entry(w, &refs->list[i]);
 	}
 	return r;

@@ -3,6 +3,7 @@
  */
 #include "types/map.h"
 
+#include "base/algo/prefetch.h"
 #include "base/algo/radix_sort.h"
 #include "base/bytes.h"
 #include "base/err.h"
@@ -184,9 +185,9 @@ static uint64_t sort_key(const void *item)
 
 __attribute__((always_inline)) static inline void prefetch(struct slice member)
 {
-	__builtin_prefetch(member.data);
+	cache_prefetch(member.data);
 	for (size_t at = 0; at < MIN(member.len, 256); at += 64)
-		__builtin_prefetch(member.data + member.len - 1 - at);
+		cache_prefetch(member.data + member.len - 1 - at);
 }
 
 void map_fill(struct collection *c, const struct scored *list, size_t n,
@@ -223,7 +224,7 @@ void map_fill(struct collection *c, const struct scored *list, size_t n,
 			(i >= 2 && order[i].position == order[i - 2].position);
 
 		if (i + 2 * FILL_AHEAD < n) {
-			__builtin_prefetch(&list[order[i + 2 * FILL_AHEAD].i]);
+			cache_prefetch(&list[order[i + 2 * FILL_AHEAD].i]);
 			prefetch(list[order[i + FILL_AHEAD].i].member);
 		}
 		if (may_repeat) {

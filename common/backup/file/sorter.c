@@ -7,6 +7,8 @@
  */
 #include "backup/file/sorter.h"
 
+#include "base/algo/prefetch.h"
+
 #include <endian.h>
 #include <stdlib.h>
 
@@ -158,7 +160,7 @@ int sorter_flush(struct sorter *s)
 		struct entry e = entry_at(&s->bytes, &refs[i]);
 
 		if (i + 8 < n)
-			__builtin_prefetch(s->bytes.data + refs[i + 8].entry);
+			cache_prefetch(s->bytes.data + refs[i + 8].entry);
 		if (i == 0 || e.version != last.version ||
 		    entry_compare(&e, &last) != 0)
 			r = run_writer_add(

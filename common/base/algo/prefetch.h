@@ -6,13 +6,18 @@
 
 #include "base/slice.h"
 
+static inline void cache_prefetch(const void *at)
+{
+	__builtin_prefetch(at);
+	/* Else gcc drops the calls of a function that only prefetches. */
+	__asm__ volatile("");
+}
+
 /* The first cache lines; the processor finds the rest by itself. */
 static inline void slice_prefetch(struct slice s)
 {
 	for (size_t at = 0; at < s.len && at < 256; at += 64)
-		__builtin_prefetch(s.data + at);
-	/* Else the compiler may drop a caller, as having no effect. */
-	__asm__ volatile("");
+		cache_prefetch(s.data + at);
 }
 
 #endif

@@ -15,6 +15,7 @@
  */
 #include "search/filter/order.h"
 
+#include "base/algo/prefetch.h"
 #include "base/algo/radix_sort.h"
 #include "search/filter/mixture.h"
 #include "search/filter/names.h"
@@ -192,7 +193,7 @@ static void sort_ranks(struct ordering *o, struct rank *list,
 
 		for (to = from + 1;
 		     to < n && list[to].digits == list[from].digits; to++)
-			__builtin_prefetch(list[MIN(to + AHEAD, n - 1)].offer);
+			cache_prefetch(list[MIN(to + AHEAD, n - 1)].offer);
 		if (to - from > 1)
 			sort_ranks(o, list + from, spare, to - from,
 				   has_more ? by : by + 1,

@@ -3,6 +3,7 @@
  */
 #include "search/query/answer.h"
 
+#include "base/algo/prefetch.h"
 #include "search/text/snippet.h"
 
 #include <sys/param.h>
@@ -41,7 +42,7 @@ static int copy_keys(struct answer *a, const struct scope *s)
 		return KV_ENOMEM;
 	for (struct search_hit *hit = hits; hit < end; hit++) {
 		if (end - hit > AHEAD)
-			__builtin_prefetch(hit[AHEAD].key.data);
+			cache_prefetch(hit[AHEAD].key.data);
 		hit->key.data = memcpy(to, hit->key.data, hit->key.len);
 		to += hit->key.len;
 	}

@@ -140,8 +140,8 @@ void hit_prefetch(const struct scope *s, uint64_t hit)
 		return;
 	}
 	hit_columns(s, hit, &c);
-	__builtin_prefetch(c.part->bytes + c.at + 4 * (hit & 0xffff));
-	__builtin_prefetch(c.part->bytes + c.key_ends + 4 * (hit & 0xffff));
+	cache_prefetch(c.part->bytes + c.at + 4 * (hit & 0xffff));
+	cache_prefetch(c.part->bytes + c.key_ends + 4 * (hit & 0xffff));
 }
 
 /* The documents of an extent are in the order of their offsets. */

@@ -8,6 +8,7 @@
  */
 #include "search/vector/near.h"
 
+#include "base/algo/prefetch.h"
 #include "search/filter/select.h"
 #include "search/vector/codes.h"
 #include "search/vector/cosine.h"
@@ -196,7 +197,7 @@ static void announce(const struct place *p, size_t n)
 static void prefetch(const struct place *p, uint64_t most)
 {
 	for (uint64_t at = 0; at < MIN(p->size, most); at += CACHE_LINE)
-		__builtin_prefetch(p->segment->base + p->offset + at);
+		cache_prefetch(p->segment->base + p->offset + at);
 }
 
 /* Candidates do not come in the order of their hits, which decides ties. */
@@ -330,7 +331,7 @@ static void prefetch_selected(const struct groups *c, uint32_t first)
 		return;
 	for (const char *at = block_at(c, first);
 	     at < block_at(c, first + BLOCK_CODES); at += CACHE_LINE)
-		__builtin_prefetch(at);
+		cache_prefetch(at);
 }
 
 /* Most candidates are pruned, so place_of() filters those that remain. */

@@ -4,6 +4,8 @@
  */
 #include "search/vector/scan.h"
 
+#include "base/algo/prefetch.h"
+
 #include <math.h>
 
 #ifdef __x86_64__
@@ -185,12 +187,12 @@ AVX2 static uint32_t scan_avx2(const struct probe *p, const char *block,
 			look_up(p->tables + t, codes),
 			look_up(p->tables + t + 2, codes + BLOCK_CODES));
 
-		__builtin_prefetch(codes + PREFETCH_BYTES);
+		cache_prefetch(codes + PREFETCH_BYTES);
 		even = _mm256_add_epi16(even, sum);
 		odd = _mm256_add_epi16(odd, _mm256_srli_epi16(sum, 8));
 	}
-	__builtin_prefetch(codes + PREFETCH_BYTES);
-	__builtin_prefetch(codes + PREFETCH_BYTES + 64);
+	cache_prefetch(codes + PREFETCH_BYTES);
+	cache_prefetch(codes + PREFETCH_BYTES + 64);
 	even = _mm256_sub_epi16(even, _mm256_slli_epi16(odd, 8));
 	low = _mm256_unpacklo_epi16(even, odd);
 	high = _mm256_unpackhi_epi16(even, odd);

@@ -7,6 +7,7 @@
  */
 #include "serve/loop/reply_queue.h"
 
+#include "base/algo/prefetch.h"
 #include "serve/loop/timings.h"
 
 #include <assert.h>
@@ -64,7 +65,7 @@ void reply_pool_release(struct reply_pool *pool)
 static void slot_prefetch(const struct reply_slot *slot)
 {
 	for (size_t at = 0; slot != NULL && at < sizeof(*slot) + 63; at += 64)
-		__builtin_prefetch((const void *)((uintptr_t)slot + at));
+		cache_prefetch((const void *)((uintptr_t)slot + at));
 }
 
 static struct reply_slot *pool_get(struct reply_pool *pool)
@@ -152,7 +153,7 @@ struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag)
 		pool_put(q->pool, slot);
 		return NULL;
 	}
-	__builtin_prefetch(slot->reply.data);
+	cache_prefetch(slot->reply.data);
 	slot->queue = q;
 	slot->pool = q->pool;
 	slot->gate = (struct reply_gate){0};

@@ -15,6 +15,8 @@
  */
 #include "store/access/access.h"
 
+#include "base/algo/prefetch.h"
+
 #define CACHE_LINE 64u
 
 /* More of a value comes by itself: the processor sees where it goes. */
@@ -30,7 +32,7 @@ static inline void prefetch_item(const struct store *s, location l)
 		return;
 	at &= ~(uint64_t)(CACHE_LINE - 1);
 	for (unsigned i = 0; i < LINES_MAX && at < end; i++, at += CACHE_LINE)
-		__builtin_prefetch(seg->base + at);
+		cache_prefetch(seg->base + at);
 }
 
 /* Items lie in no order, so each is a miss in the CPU's caches. */

@@ -7,6 +7,7 @@
  */
 #include "store/compact/compaction.h"
 
+#include "base/algo/prefetch.h"
 #include "segment/prefix_tombstone.h"
 #include "store/demand/demand.h"
 
@@ -277,8 +278,8 @@ static int write_chunk(struct compaction *c, uint64_t *bytes)
 	for (size_t i = 0; i < c->nchunk && r == 0; i++) {
 		if (i + ITEMS_AHEAD < c->nchunk &&
 		    c->chunk[i + ITEMS_AHEAD].wanted)
-			__builtin_prefetch(
-				base + c->chunk[i + ITEMS_AHEAD].entry.offset);
+			cache_prefetch(base +
+				       c->chunk[i + ITEMS_AHEAD].entry.offset);
 		if (!c->chunk[i].wanted)
 			continue;
 		r = copy_item(c, &c->chunk[i]);

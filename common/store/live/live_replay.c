@@ -9,6 +9,7 @@
  * over all keys: a compaction, a prefix tombstone, the expiry of an item whose
  * bit was saved, damage or many writes.
  */
+#include "base/algo/prefetch.h"
 #include "segment/prefix_tombstone.h"
 #include "segment/walk.h"
 #include "store/demand/demand.h"
@@ -256,7 +257,7 @@ static int mark_batch(struct store *s, uint64_t now)
 		uint64_t word = live_bit(seg->format, e.offset) / 64;
 
 		if (seg->live_bits != NULL && word < seg->live_bits->nwords)
-			__builtin_prefetch(&seg->live_bits->words[word]);
+			cache_prefetch(&seg->live_bits->words[word]);
 		batch[n] = item_location(seg, e.offset, e.flags, e.expires_ms,
 					 e.size);
 		n += lives(&s->segs.live.snapshot, &e, batch[n], now);
