@@ -6,6 +6,7 @@
  */
 #include "cli/records.h"
 
+#include "base/algo/byte_scan.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/text.h"
@@ -279,6 +280,9 @@ static bool may_be_formula(struct slice s)
 	size_t at = 0, end = s.len;
 	bool is_number = true;
 
+	if (s.len != 0 && s.data[0] >= '0' && s.data[0] != '=' &&
+	    s.data[0] != '@')
+		return false;
 	while (at < s.len && strchr(" \t\n", s.data[at]) != NULL)
 		at++;
 	if (at == s.len || strchr("=+-@", s.data[at]) == NULL)
@@ -296,16 +300,29 @@ static bool may_be_formula(struct slice s)
 	return !is_number || s.data[0] != '-';
 }
 
+static inline bytes16 is_quote_or_unprintable(bytes16 v)
+{
+	return (v == '"') | (v < ' ') | (v == 0x7f);
+}
+
 static void write_csv_text(struct buf *out, struct slice s, bool exact)
 {
 	const unsigned char *p = (const unsigned char *)s.data;
 
 	for (size_t at = 0, n; at < s.len; at += n) {
-		bool is_plain =
-			exact || (p[at] >= ' ' && p[at] <= '~') ||
-			p[at] == '\t' || p[at] == '\n' ||
-			(p[at] == '\r' && at + 1 < s.len && p[at + 1] == '\n');
+		bool is_plain;
 
+		n = (size_t)(byte_scan(s.data + at, s.data + s.len,
+				       is_quote_or_unprintable) -
+			     (s.data + at));
+		buf_append(out, p + at, n);
+		at += n;
+		if (at == s.len)
+			break;
+		is_plain =
+			exact || p[at] == '"' || p[at] == '\t' ||
+			p[at] == '\n' ||
+			(p[at] == '\r' && at + 1 < s.len && p[at + 1] == '\n');
 		n = is_plain ? 1 : text_sequence(p + at, s.len - at);
 		buf_append(out, p + at, n);
 		if (p[at] == '"')
@@ -316,13 +333,19 @@ static void write_csv_text(struct buf *out, struct slice s, bool exact)
 }
 
 /* Other locales split at semicolons or tabs, so these are quoted, too. */
+static inline bytes16 needs_quotes(bytes16 v)
+{
+	return (v == '"') | (v == ',') | (v == ';') | (v == '\t') |
+	       (v == '\r') | (v == '\n') | (v == '\0');
+}
+
 void record_csv_cell(struct buf *out, struct slice s, bool exact)
 {
-	bool quotes = s.len == 0;
+	bool quotes = s.len == 0 || s.data[0] == ' ' ||
+		      s.data[s.len - 1] == ' ' ||
+		      byte_scan(s.data, s.data + s.len, needs_quotes) !=
+			      s.data + s.len;
 
-	for (size_t i = 0; i < s.len && !quotes; i++)
-		quotes = strchr("\",;\t\r\n", s.data[i]) != NULL ||
-			 (s.data[i] == ' ' && (i == 0 || i == s.len - 1));
 	buf_append(out, "\"", quotes);
 	if (!exact && may_be_formula(s))
 		buf_append_char(out, '\'');

@@ -418,7 +418,8 @@ static bool sample(struct page *p)
 	struct txn *t = p->txn;
 	uint64_t stretch;
 
-	if (!txn_counts_at_once(t) || range.limit == 0 || range.reverse)
+	if (t->ops->nth == NULL || !txn_counts_at_once(t) || range.limit == 0 ||
+	    range.reverse)
 		return false;
 	stretch = txn_count(t, &range) / range.limit;
 	if (stretch == 0)

@@ -119,7 +119,7 @@ void demand_scan_seek(struct store *s, struct txn_cursor *c,
 void demand_scan_next(struct store *s, struct txn_cursor *c);
 location demand_scan_here(const struct store *s);
 /* What the index has of that item. False: the scan wants more than that. */
-bool demand_scan_key(const struct store *s, struct item *item);
+bool demand_scan_key(struct store *s, struct item *item);
 MUST_CHECK int demand_scan_end(struct store *s);
 /* store_append() of the tombstones of the range that was scanned last. */
 MUST_CHECK int demand_scan_delete(struct store *s, const struct change *changes,

@@ -21,6 +21,7 @@
  * together. */
 #define ITEMS_AHEAD 32u
 #define COLD_BATCHES 64u
+#define GAP_MAX 4096u /* between items that are read from disk together */
 
 struct stream_item {
 	struct slice key; /* see index_key_keep() */
@@ -33,6 +34,7 @@ struct stream {
 	struct stream_item batch[BATCH];
 	char keys[BATCH][INDEX_SHARED_MAX], passed_key[INDEX_SHARED_MAX];
 	size_t next, count;
+	size_t fetched; /* items before this one are prefetched; 0: none is */
 	struct slice passed; /* the key before batch[next]; empty: unknown */
 	bool ended;	     /* no batch follows */
 	unsigned cold;	     /* batches to prefetch without sampling */
@@ -60,10 +62,20 @@ static void prefetch_batch(const struct store *s, struct stream *st)
 	if (st->cold == 0)
 		return;
 	st->cold--;
-	for (size_t i = 0; i < st->count; i++)
-		segment_prefetch(store_segment(s, st->batch[i].at),
-				 location_offset(st->batch[i].at),
-				 st->batch[i].size);
+	for (size_t i = st->next, first = i; i < st->count; first = i) {
+		const struct segment *seg = store_segment(s, st->batch[i].at);
+		uint64_t from = location_offset(st->batch[i].at), to = from;
+
+		for (; i < st->count &&
+		       store_segment(s, st->batch[i].at) == seg &&
+		       location_offset(st->batch[i].at) - to <= GAP_MAX;
+		     i++)
+			to = location_offset(st->batch[i].at) +
+			     st->batch[i].size;
+		segment_prefetch(seg, from, to - from);
+		if (i - first >= BATCH / 2) /* the log is in key order */
+			segment_read_ahead(seg, from, to - from);
+	}
 }
 
 static int fill(struct store *s, struct stream *st)
@@ -84,7 +96,7 @@ static int fill(struct store *s, struct stream *st)
 			return r;
 	}
 	r = 1;
-	st->next = st->count = 0;
+	st->next = st->count = st->fetched = 0;
 	while (st->count < max && bytes < BATCH_BYTES &&
 	       (r = merge_next(m, &seg, &e)) == 1) {
 		location at = item_location(seg, e.offset, e.flags,
@@ -114,15 +126,16 @@ static int fill(struct store *s, struct stream *st)
 	}
 	st->ended = r != 1;
 	st->bytes += bytes;
-	if (st->reads_values)
-		prefetch_batch(s, st);
 	return r < 0 ? r : 0;
 }
 
-static void prefetch_items(const struct store *s, const struct stream *st)
+/* Not before a value is read: a scan may only count, as for a listing. */
+static void prefetch_items(const struct store *s, struct stream *st)
 {
-	for (size_t i = st->next; i < MIN(st->next + ITEMS_AHEAD, st->count);
-	     i++) {
+	if (st->fetched == 0)
+		prefetch_batch(s, st);
+	st->fetched = MIN(st->next + ITEMS_AHEAD, st->count);
+	for (size_t i = st->next; i < st->fetched; i++) {
 		const struct stream_item *item = &st->batch[i];
 		const char *base = store_segment(s, item->at)->base;
 
@@ -144,8 +157,6 @@ static void settle(struct store *s, struct txn_cursor *c, struct slice after)
 			c->failed = fill(s, st);
 		if (st->next == st->count || c->failed != 0)
 			break;
-		if (st->reads_values && st->next % ITEMS_AHEAD == 0)
-			prefetch_items(s, st);
 		item = &st->batch[st->next];
 		if (after.len != 0 && slice_eq(item->key, after))
 			continue;
@@ -173,15 +184,17 @@ location demand_scan_here(const struct store *s)
 	return s->demand->stream->batch[s->demand->stream->next].at;
 }
 
-bool demand_scan_key(const struct store *s, struct item *item)
+bool demand_scan_key(struct store *s, struct item *item)
 {
-	const struct stream *st = s->demand->stream;
+	struct stream *st = s->demand->stream;
 	const struct stream_item *here = &st->batch[st->next];
 
 	*item = (struct item){.key = here->key,
 			      .version = here->version,
 			      .expires_ms = here->expires_ms,
 			      .found = true};
+	if (st->reads_values && st->next >= st->fetched)
+		prefetch_items(s, st);
 	return !st->reads_values;
 }
 

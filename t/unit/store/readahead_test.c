@@ -4,6 +4,7 @@
  */
 #include "check/simfs/simfs.h"
 #include "exec/exec.h"
+#include "ops/level.h"
 #include "salvage/salvage.h"
 #include "store/repair/scrub.h"
 #include "store/store.h"
@@ -119,6 +120,95 @@ static void a_large_value_is_read_with_one_request(void)
 	simfs_free(sim);
 }
 
+/* Returns the number of items. */
+static size_t scan(struct store *s)
+{
+	struct request req = {.op = OP_SCAN, .has_range = true};
+	struct buf cursor = {0};
+	struct reply reply;
+	size_t n = 0;
+
+	do {
+		req.cursor = buf_slice(&cursor);
+		store_execute(s, &req, &reply);
+		CHECK_INT(reply.code, 0);
+		n += reply.nitems;
+		buf_clear(&cursor);
+		buf_append_slice(&cursor, reply.cursor);
+	} while (cursor.len != 0);
+	buf_release(&cursor);
+	return n;
+}
+
+static struct simfs *filled_in_key_order(void)
+{
+	static char value[VALUE];
+	struct simfs *sim = simfs_new(2 * SEGMENT);
+	struct store *s = open_store(sim, false);
+
+	for (unsigned i = 0; i < KEYS; i++) {
+		struct change c = {.kind = CHANGE_SET,
+				   .value = slice_of(value, VALUE)};
+		struct reply reply;
+		char key[32];
+
+		snprintf(key, sizeof(key), "log:%08u", i);
+		c.key = slice_str(key);
+		store_execute(s,
+			      &(struct request){.op = OP_SET,
+						.changes = &c,
+						.nchanges = 1},
+			      &reply);
+		CHECK_INT(reply.code, 0);
+	}
+	CHECK_INT(store_maintain(s), 0);
+	CHECK_INT(store_close(s), 0);
+	return sim;
+}
+
+static void a_scan_of_a_log_in_key_order_reads_ahead(void)
+{
+	struct simfs *sim = filled_in_key_order();
+	struct store *s = open_store(sim, true);
+
+	simfs_evict(sim);
+	CHECK_INT(scan(s), KEYS);
+	check_sequential(sim, KEYS * VALUE / PAGE / 2);
+	CHECK_INT(store_close(s), 0);
+	simfs_free(sim);
+}
+
+static int ask(void *s, const struct request *req, struct reply *reply)
+{
+	store_execute(s, req, reply);
+	return reply->code;
+}
+
+static int count_keys(void *keys, const struct level_entry *e)
+{
+	*(uint64_t *)keys += e->keys;
+	return 0;
+}
+
+static void a_listing_reads_only_the_values_that_it_samples(void)
+{
+	uint64_t keys = 0;
+	struct simfs *sim = filled_in_key_order();
+	struct store *s = open_store(sim, true);
+
+	simfs_evict(sim);
+	CHECK_INT(level_read(&(struct level){.separators = slice_str(":"),
+					     .ask = ask,
+					     .source = s,
+					     .fn = count_keys,
+					     .arg = &keys}),
+		  0);
+	CHECK_INT(keys, KEYS);
+	CHECK(simfs_reads(sim).prefetched < KEYS * VALUE / PAGE / 3);
+	CHECK_INT(store_close(s), 0);
+	simfs_free(sim);
+}
+
 static void opening_reads_ahead(void)
 {
 	struct simfs *sim = filled();
@@ -217,6 +307,8 @@ static void the_owner_does_not_wait_for_a_segment_that_scrub_found_damaged(void)
 
 TEST_MAIN(T(a_get_reads_only_its_pages),
 	  T(a_large_value_is_read_with_one_request), T(opening_reads_ahead),
+	  T(a_scan_of_a_log_in_key_order_reads_ahead),
+	  T(a_listing_reads_only_the_values_that_it_samples),
 	  T(checking_reads_ahead), T(salvaging_reads_ahead),
 	  T(background_work_never_faults_on_the_owner),
 	  T(the_owner_does_not_wait_for_a_segment_that_scrub_found_damaged))
