@@ -9,12 +9,17 @@
  * a column is a mistake: a first scan goes only as far as it takes to rule that
  * out. Damage and undecidable values are left to the search, which reports
  * them.
+ *
+ * A server answers a search with one reply. If that would be too large, one
+ * scan prints all hits from its snapshot, and never gives up.
  */
 #include "client/search_walk.h"
 
+#include "base/cause.h"
 #include "client/transport.h"
 #include "search/filter/select.h"
 
+#include <stdio.h>
 #include <sys/param.h>
 
 /* Values that it reads for nothing, and for each hit: in a search for few hits,
@@ -40,8 +45,9 @@ struct key_walk {
 	void *arg;
 	struct owed_hits *owed;
 	uint64_t reads, credit, reads_per_hit;
-	struct buf last; /* key */
-	bool is_safe;	 /* to pass hits on */
+	struct buf last;  /* key */
+	bool is_safe;	  /* to pass hits on */
+	bool is_only_way; /* no search can take over */
 	int result;
 };
 
@@ -71,11 +77,11 @@ static int take_item(void *arg, const struct item *item)
 	struct key_walk *w = arg;
 	int r;
 
-	if (item->damaged || w->reads++ == w->credit)
+	if (item->damaged || (w->reads++ == w->credit && !w->is_only_way))
 		return STOP;
 	r = item->part ? 0 : row_filter_test(w->filter, item);
 	if (r < 0)
-		return STOP;
+		return r;
 	w->last.len = 0;
 	buf_append_slice(&w->last, item->key);
 	if (buf_failed(&w->last))
@@ -116,6 +122,20 @@ static bool walk(kv *db, struct key_walk *w)
 	return r == 0;
 }
 
+/* True: hits may be passed on. */
+static bool probe(kv *db, struct key_walk *w)
+{
+	if (!search_is_in_key_order(w->query) || w->query->snippets ||
+	    (w->filter = row_filter_new(w->query)) == NULL)
+		return false;
+	(void)walk(db, w);
+	/* Or a search would fetch all of many hits, only to preview them. */
+	if (w->preview != NULL && w->result == 0 &&
+	    (w->reads == PROBED_MAX || w->is_only_way))
+		w->result = w->preview(w->arg, NULL);
+	return w->is_safe && w->result == 0;
+}
+
 int search_walk(kv *db, const struct search_query *q, kv_hit_fn *preview,
 		kv_hit_fn *fn, void *arg, struct owed_hits *owed)
 {
@@ -129,12 +149,7 @@ int search_walk(kv *db, const struct search_query *q, kv_hit_fn *preview,
 					 : READS_FOR_MANY,
 	};
 
-	if (!search_is_in_key_order(q) || q->snippets ||
-	    !embedded_is_large(client_transport(db)) ||
-	    (w.filter = row_filter_new(q)) == NULL)
-		return 0;
-	(void)walk(db, &w);
-	if (w.is_safe) {
+	if (embedded_is_large(client_transport(db)) && probe(db, &w)) {
 		w.fn = fn;
 		if (walk(db, &w))
 			owed->wanted = 0;
@@ -144,4 +159,32 @@ int search_walk(kv *db, const struct search_query *q, kv_hit_fn *preview,
 	}
 	row_filter_free(w.filter);
 	return w.result;
+}
+
+int search_walk_all(kv *db, const struct search_query *q, kv_hit_fn *preview,
+		    kv_hit_fn *fn, void *arg)
+{
+	struct owed_hits owed = {.skipped = q->offset, .wanted = q->limit};
+	struct key_walk w = {.query = q,
+			     .preview = preview,
+			     .arg = arg,
+			     .owed = &owed,
+			     .is_only_way = true};
+	char why[ERR_TEXT_MAX];
+	int r;
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	if (probe(db, &w)) {
+		w.fn = fn;
+		r = client_scan(db, &(struct range){.prefix = q->prefix}, 0,
+				take_item, NULL, &w);
+		r = r == STOP ? w.result : r;
+	} else {
+		r = w.result != 0 ? w.result
+				  : err_cause_set(CAUSE_REPLY_LIMIT, KV_ETOOBIG,
+						  "%s", why);
+	}
+	buf_release(&w.last);
+	row_filter_free(w.filter);
+	return r;
 }

@@ -18,9 +18,14 @@ struct owed_hits {
  * Passes hits to `fn` for as long as that beats a search, and updates `owed`.
  * Nothing is wanted in the end if it has found all. `preview` is that of struct
  * client_search; once a hit was passed, it needs no more. Returns the result of
- * `fn` if that is not 0, or KV_ENOMEM.
+ * `fn` or the last one of `preview` if that is not 0, or KV_ENOMEM.
  */
 int search_walk(kv *db, const struct search_query *q, kv_hit_fn *preview,
 		kv_hit_fn *fn, void *arg, struct owed_hits *owed);
+
+/* For a search that has just exceeded the reply limit: passes all its hits to
+ * `fn`, or else returns that error again. */
+int search_walk_all(kv *db, const struct search_query *q, kv_hit_fn *preview,
+		    kv_hit_fn *fn, void *arg);
 
 #endif

@@ -552,7 +552,8 @@ struct row_filter *row_filter_new(const struct search_query *q)
 
 void row_filter_free(struct row_filter *f)
 {
-	selecting_release(&f->selecting);
+	if (f != NULL)
+		selecting_release(&f->selecting);
 	free(f);
 }
 

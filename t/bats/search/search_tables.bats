@@ -25,18 +25,28 @@ sheets() {
 }
 
 # bats test_tags=full
-@test "columns beyond the reply limit fail with advice that works" {
+@test "beyond the reply limit, rows in key order stream, and sorted ones fail with advice that works" {
 	seq 100 | awk '{ printf "%03d\t{\"n\":%d", $1, $1
 		for (i = 0; i < 1000; i++) printf "%100s", ""
 		print "}" }' | kv-set -d s --bulk
 	start_server --max-memory 64M
-	run -65 kv-search --columns n
+	run -0 kv-search --columns n
+	assert_output "$(seq 100)"
+	run -0 kv-search --columns n -w 'n>3' --offset 2 -n 90
+	assert_output "$(seq 6 95)"
+	run -65 kv-search --columns nn
+	assert_output --partial "no value has the member 'nn'"
+	kv-set 101 '{"n":"many"}'
+	run -65 kv-search --columns n -w 'n>3'
+	assert_output --partial "cannot decide 'n>3'"
+	kv-del 101
+	run -65 kv-search --columns n --sort n
 	assert_output --partial 'page with --limit and --offset'
 	run -65 kv-search --values --sort n
 	refute_output --partial -- --columns
-	run -65 kv-search --values --columns n
+	run -65 kv-search --values --columns n --sort n
 	refute_output --partial -- --columns
-	run -0 kv-search --columns n --limit 50 --offset 50
+	run -0 kv-search --columns n --sort n --limit 50 --offset 50
 	assert_output "$(seq 51 100)"
 }
 
