@@ -4,7 +4,7 @@
  * With a queue attached to the store, a search pauses its request
  * (txn/progress.h). It waits until one of SEARCH_SLOTS is free and, unless it
  * only filters, the index has caught up, takes its view of the store, and
- *becomes a job:
+ * becomes a job:
  *
  *	job = search_queue_next(q);	owner
  *	search_job_run(job);		any thread

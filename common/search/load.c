@@ -7,7 +7,7 @@
  * indexed at once; the newest then counts.
  *
  * STORE_SEARCH_FILE says that the store has been searched for words, and has
- *the language for processes that are given none:
+ * the language for processes that are given none:
  *
  *	0	"kvsearch", version (8), store's id (8), checksum of the rest
  *(8) 32	length of the language (1), the language
