@@ -259,7 +259,9 @@ static void measure_filters(void)
 	sql("COMMIT");
 	build_index("for words", (struct search_query){.text = slice_str("x")});
 	build_index("for filters too",
-		    (struct search_query){.where = &any, .nwhere = 1});
+		    (struct search_query){.text = slice_str("x"),
+					  .where = &any,
+					  .nwhere = 1});
 	printf("%-20s %7s %9s %9s %9s %9s %7s\n", "us", "hits", "kv", "scan",
 	       "index", "scan/kv", "kv/index");
 	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
@@ -361,7 +363,9 @@ static void measure_vectors(void)
 
 	load(write_labels, NULL, vectors);
 	build_index("with vectors",
-		    (struct search_query){.where = &any, .nwhere = 1});
+		    (struct search_query){.text = slice_str("x"),
+					  .where = &any,
+					  .nwhere = 1});
 	printf("%-20s %7s %9s %9s\n", "filter", "passes", "recall@10", "ms");
 	measure_near(vectors, NULL, 1, 1);
 	measure_near(vectors, "m2=0", 2, 1);
