@@ -49,7 +49,7 @@ questions() {
 }
 
 @test "a repeated filter builds its index in steps, which gives the same answers" {
-	questions >read
+	questions >answers
 	first_filter -w n=1
 	for _ in 1 2; do
 		kv-search --columns n >/dev/null
@@ -63,9 +63,9 @@ questions() {
 	(($(cat s/search.* | wc -c) > first))
 	[ ! -e s/kv.search ]
 	run ! grep -a row2 s/search.*
-	questions | diff read -
+	questions | diff answers -
 	kv-search -w n=7 row7
-	questions | diff read -
+	questions | diff answers -
 }
 
 @test "an import leaves what the first filter needs" {
