@@ -112,3 +112,16 @@ add_older() {
 @test "programs of both releases share a directory" {
 	share_directory
 }
+
+@test "neither release takes the other's search index for damage" {
+	export KV_DIR=s
+	seq 100000 | sed 's/.*/k&\t{"n":&}/' | kv-set --bulk
+	for bin in "$BUILD" "$OLDER/build"; do
+		for _ in 1 2 3; do
+			assert_equal "$("$bin/kv-search" -w n=5)" k5
+		done
+		[ -n "$(find s -name 'search.*')" ]
+		kv-serve --check
+		"$OLDER/build/kv-serve" --check
+	done
+}

@@ -123,8 +123,9 @@ static int take_directory(struct part *p, struct source *s)
 		take_extent(s, p, i);
 	for (uint32_t i = 0; i < p->nchunks; i++)
 		take_chunk(s, p, &p->chunks[i]);
-	if (s->at != s->end) /* those of 0.3.0 end here */
-		p->flags = take(s, UINT64_MAX);
+	/* Those of other releases may end earlier. */
+	for (unsigned shift = 0; shift < 64 && s->at != s->end; shift += 32)
+		p->flags |= (uint64_t)take_32(s) << shift;
 	return s->bad || p->nchunks >= CHUNK_DOCS ||
 			       (p->nextents == 0 && p->nchunks != 0)
 		       ? KV_EDAMAGED

@@ -6,7 +6,8 @@
  *	terms        postings (postings.h) and dictionary blocks (terms.h)
  *	block index  of the dictionary
  *	checksums    4 bytes for each 4 KiB of the above; only in a file
- *	directory    counts, signatures, extents, chunks and flags, 8 bytes each
+ *	directory    counts, signatures, extents, chunks and the two halves of
+ *	             the flags, 8 bytes each
  *	trailer      the directory's size (4), version (4), checksum (8), magic
  *
  * A document is one value. Its number is its chunk in the upper 16 bits and its

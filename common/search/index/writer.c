@@ -333,7 +333,8 @@ static void append_directory(struct buf *b, const struct writer *w,
 		for (int j = 0; j < ATTACHMENTS; j++)
 			append_region(b, c->attached[j]);
 	}
-	append_64(b, w->flags);
+	append_64(b, w->flags & UINT32_MAX);
+	append_64(b, w->flags >> 32);
 }
 
 int writer_finish(struct writer *w, uint64_t order, struct part **out)
