@@ -132,6 +132,20 @@ attempts() {
 	grep -c expires_ms before
 }
 
+@test "retry keeps the vector of a job, whether it is named or not" {
+	start_server
+	echo '[1,0]' >first
+	echo '[0,1]' >second
+	kv-set --vector first dead:q:1 a
+	kv-set --vector second dead:q:2 b
+	kv-queue retry q: dead:q:1
+	kv-queue retry q:
+	run -0 kv-search --near first -n 1
+	assert_output --regexp '^q:1\s'
+	run -0 kv-search --near second -n 1
+	assert_output --regexp '^q:2\s'
+}
+
 @test "beside other retries and workers, each dead letter runs once" {
 	start_server
 	numbered dead:q: 100 | kv-set --bulk

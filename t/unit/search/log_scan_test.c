@@ -463,6 +463,25 @@ static void words_that_a_sort_has_dismissed_still_count(void)
 	end();
 }
 
+/* Each number is the least so far, so the first thread dismisses none. */
+static void words_that_only_a_later_thread_has_dismissed_still_count(void)
+{
+	char key[16], value[64];
+
+	open_stores();
+	for (unsigned i = 0; i < 1400; i++) {
+		(void)snprintf(key, sizeof(key), "k%u", i);
+		(void)snprintf(value, sizeof(value),
+			       i < 400 ? "{\"g\":1,\"n\":\"%u\"}"
+				       : "{\"g\":1,\"n\":\"word%04u\"}",
+			       i < 400 ? 2000 - i : i);
+		put_filler(i == 400 ? 9 : 0);
+		put_both(key, slice_str(value));
+	}
+	CHECK_INT(compare_sort("n"), 0);
+	end();
+}
+
 static void a_value_that_holds_items_is_not_read_as_them(void)
 {
 	static char nested[SECONDARY_LARGE + 4096];
@@ -573,6 +592,7 @@ TEST_MAIN(T(a_sort_that_skipped_damage_does_not_hide_it_from_the_next),
 	  T(values_of_every_shape_are_filtered_as_by_the_index),
 	  T(a_late_value_that_no_filter_selects_still_causes_its_refusal),
 	  T(words_that_a_sort_has_dismissed_still_count),
+	  T(words_that_only_a_later_thread_has_dismissed_still_count),
 	  T(a_value_that_holds_items_is_not_read_as_them),
 	  T(an_equality_finds_every_spelling_of_its_string),
 	  T_FULL(any_sequence_of_queries_agrees_with_the_index))
