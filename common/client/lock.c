@@ -376,15 +376,13 @@ int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next)
 	return insist(db, lock, &how);
 }
 
-int lock_fail_job(kv *db, const struct client_lock *lock, bool takes_next,
-		  uint8_t status, bool gives_up, uint64_t pause_ms,
-		  struct slice *dead)
+int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
+		  bool gives_up, uint64_t pause_ms, struct slice *dead)
 {
 	struct release how = {
 		.change.key = lock->name,
 		.pause_ms = pause_ms,
 		.job = {.end = JOB_EXITED, .status = status, .tries = gives_up},
-		.takes_next = takes_next,
 	};
 	int r = insist(db, lock, &how);
 

@@ -84,10 +84,9 @@ int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next);
 
 /* The job has failed with this exit status. It is offered again after pause_ms,
  * or has been moved to the key *dead, which is valid until the next call on the
- * kv. Otherwise as above. */
-int lock_fail_job(kv *db, const struct client_lock *lock, bool takes_next,
-		  uint8_t status, bool gives_up, uint64_t pause_ms,
-		  struct slice *dead);
+ * kv. Errors as above. */
+int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
+		  bool gives_up, uint64_t pause_ms, struct slice *dead);
 
 struct change;
 

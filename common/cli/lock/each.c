@@ -117,7 +117,8 @@ static int run_job(const struct each *each, kv *db, const struct guard *guard,
 	return status;
 }
 
-static int put_off(const struct each *each, kv *db, int status, bool goes_on)
+/* It asks for no next job yet, whose lease could expire while stderr blocks. */
+static int put_off(const struct each *each, kv *db, int status)
 {
 	uint64_t attempt = each->lock->queue->tries + 1;
 	uint64_t pause_ms = job_backoff_ms(each->lock->holder, attempt);
@@ -125,8 +126,8 @@ static int put_off(const struct each *each, kv *db, int status, bool goes_on)
 	char value[KEY_TEXT_MAX + 8] = "";
 	bool gives_up = each->gives_up_on[(uint8_t)status];
 	struct slice dead = {0};
-	int r = lock_fail_job(db, each->lock, goes_on, (uint8_t)status,
-			      gives_up, pause_ms, &dead);
+	int r = lock_fail_job(db, each->lock, (uint8_t)status, gives_up,
+			      pause_ms, &dead);
 
 	each->tally->failures++;
 	each->tally->given_up += dead.len != 0;
@@ -159,7 +160,7 @@ static int report(const struct each *each, kv *db, struct command *command,
 	if (status == 0)
 		r = lock_end_job(db, each->lock, goes_on);
 	else if (!stopped)
-		r = put_off(each, db, status, goes_on);
+		r = put_off(each, db, status);
 	each->tally->done += r == 0 && status == 0;
 	command->silent = r == KV_EUNREACHABLE;
 	if (r != 0 && status == 0)

@@ -37,8 +37,9 @@ attempts() {
 	numbered q: 40 | kv-set --bulk
 	syncs_at_most 50 -0 kv-queue work --arg q: echo
 	assert_output "$(seq 40)"
+	# A failure is logged before the next job is taken.
 	numbered q: 40 | kv-set --bulk
-	syncs_at_most 50 -1 kv-queue work --tries 1 q: false
+	syncs_at_most 90 -1 kv-queue work --tries 1 q: false
 	assert_equal "$(kv-get -c -p dead:q:)" 40
 }
 
@@ -89,6 +90,19 @@ attempts() {
 	run ! kv-queue work -t 1 q: sh -c 'cat >>ran; : >disk.broken'
 	assert_output --partial "'q:0001' succeeded, but may run again"
 	assert_equal "$(cat ran)" 1
+}
+
+@test "a worker holds no next job while it logs a failure" {
+	start_server
+	numbered q: 2 | kv-set --bulk
+	mkfifo log
+	kv-queue work --tries 1 q: sh -c 'head -c 65536 /dev/zero >&2; exit 1' 2>log 3>&- &
+	servers+=("$!")
+	exec 8<log
+	eventually kv-get dead:q:0001
+	run -0 kv-queue list q:
+	assert_output --regexp $'^q:0002\tready\t0'
+	exec 8<&-
 }
 
 @test "retry shares its syncs, and leaves a job whose name is taken" {
