@@ -18,6 +18,8 @@ enum cause {
 	CAUSE_NODES_DOWN,
 	CAUSE_BAD_CURSOR,
 	CAUSE_MAKING_ROOM, /* a refused deletion may fit soon */
+	CAUSE_NEEDS_SCAN, /* the reply limit, for a filter that a scan can serve
+			   */
 	/* The others stay in the process. */
 	CAUSE_READ_ONLY_FS,
 	CAUSE_NO_SERVER, /* nothing listens at the address */

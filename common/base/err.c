@@ -66,6 +66,7 @@ static const char *const cause_names[] = {
 	[CAUSE_NODES_DOWN] = "nodes_down",
 	[CAUSE_BAD_CURSOR] = "bad_cursor",
 	[CAUSE_MAKING_ROOM] = "making_room",
+	[CAUSE_NEEDS_SCAN] = "needs_scan",
 };
 
 #define NCAUSES (sizeof(cause_names) / sizeof(*cause_names))

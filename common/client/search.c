@@ -211,9 +211,10 @@ static int search(kv *db, struct search_query *q,
 		q->skip_damaged = true;
 		r = ask(db, q, &reply) == 0 ? 0 : err_set(r, "%s", why);
 	}
-	if (r == KV_ETOOBIG && err_cause() == CAUSE_REPLY_LIMIT && fn != NULL &&
-	    total == NULL)
-		return search_walk_all(db, q, what->preview, fn, arg);
+	if (r == KV_ETOOBIG && err_cause() == CAUSE_NEEDS_SCAN)
+		return fn != NULL && total == NULL
+			       ? search_walk_all(db, q, what->preview, fn, arg)
+			       : err_because(CAUSE_REPLY_LIMIT, r);
 	if (r != 0)
 		return r;
 	if (total != NULL)

@@ -19,7 +19,6 @@
 #include "client/transport.h"
 #include "search/filter/select.h"
 
-#include <stdio.h>
 #include <sys/param.h>
 
 /* Values that it reads for nothing, and for each hit: in a search for few hits,
@@ -170,19 +169,18 @@ int search_walk_all(kv *db, const struct search_query *q, kv_hit_fn *preview,
 			     .arg = arg,
 			     .owed = &owed,
 			     .is_only_way = true};
-	char why[ERR_TEXT_MAX];
+	struct err_saved why;
 	int r;
 
-	snprintf(why, sizeof(why), "%s", err_text());
+	err_save(&why);
+	why.cause = CAUSE_REPLY_LIMIT;
 	if (probe(db, &w)) {
 		w.fn = fn;
 		r = client_scan(db, &(struct range){.prefix = q->prefix}, 0,
 				take_item, NULL, &w);
 		r = r == STOP ? w.result : r;
 	} else {
-		r = w.result != 0 ? w.result
-				  : err_cause_set(CAUSE_REPLY_LIMIT, KV_ETOOBIG,
-						  "%s", why);
+		r = w.result != 0 ? w.result : err_restore(KV_ETOOBIG, &why);
 	}
 	buf_release(&w.last);
 	row_filter_free(w.filter);

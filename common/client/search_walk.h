@@ -23,8 +23,8 @@ struct owed_hits {
 int search_walk(kv *db, const struct search_query *q, kv_hit_fn *preview,
 		kv_hit_fn *fn, void *arg, struct owed_hits *owed);
 
-/* For a search that has just exceeded the reply limit: passes all its hits to
- * `fn`, or else returns that error again. */
+/* For a search that has just failed with CAUSE_NEEDS_SCAN: passes all its hits
+ * to `fn`, or else returns that error again. */
 int search_walk_all(kv *db, const struct search_query *q, kv_hit_fn *preview,
 		    kv_hit_fn *fn, void *arg);
 

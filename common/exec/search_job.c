@@ -8,6 +8,7 @@
  */
 #include "exec/search_job.h"
 
+#include "base/cause.h"
 #include "exec/txn_internal.h"
 #include "store/secondary.h"
 
@@ -53,7 +54,7 @@ struct search_job {
 	struct buf encoded;
 	struct search_result result;
 	int code;
-	char why[ERR_TEXT_MAX];
+	struct err_saved why;
 };
 
 TAILQ_HEAD(job_list, search_job);
@@ -177,7 +178,7 @@ static enum job_state after_run(struct search_job *job)
 	if (job->code == SECONDARY_AGAIN)
 		return JOB_IDLE;
 	if (job->code != 0)
-		snprintf(job->why, sizeof(job->why), "%s", err_text());
+		err_save(&job->why);
 	job->encodes = job->code == 0 && is_worth_encoding(job);
 	return job->encodes ? JOB_BEGUN : JOB_DONE;
 }
@@ -464,7 +465,7 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 		*result = job->result;
 		if (query->reply_max != job->query.reply_max)
 			result->encoded = NULL;
-		return job->code != 0 ? err_set(job->code, "%s", job->why) : 0;
+		return job->code != 0 ? err_restore(job->code, &job->why) : 0;
 	}
 	if (may_begin(job))
 		r = begin(job, query);

@@ -24,6 +24,7 @@
 #ifndef SEARCH_ENGINE_H
 #define SEARCH_ENGINE_H
 
+#include "base/cause.h"
 #include "search/catalog.h"
 #include "search/index/builder.h"
 #include "search/index/merge.h"
@@ -109,7 +110,7 @@ struct job {
 	void (*run)(struct job *job);
 	int (*end)(struct engine *e, struct job *job); /* frees it */
 	int result;
-	char why[ERR_TEXT_MAX];
+	struct err_saved why;
 };
 
 /* Keeps the result, and this thread's error text. */

@@ -24,12 +24,12 @@ void job_note(struct job *job, int result)
 {
 	job->result = result;
 	if (result != 0)
-		snprintf(job->why, sizeof(job->why), "%s", err_text());
+		err_save(&job->why);
 }
 
 int job_result(const struct job *job)
 {
-	return job->result != 0 ? err_set(job->result, "%s", job->why) : 0;
+	return job->result != 0 ? err_restore(job->result, &job->why) : 0;
 }
 
 /* ---- indexing ---- */

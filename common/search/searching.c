@@ -487,6 +487,19 @@ static bool met_damage(const struct secondary_search *s)
 	return s->lost_pages != fs_lost_pages();
 }
 
+/* A client's scan would not know which prefixes are searched. */
+static int refuse(const struct secondary_search *s)
+{
+	const struct search_query *q = s->scope.query;
+	int r = job_result(&s->job);
+
+	return err_cause() == CAUSE_REPLY_LIMIT && search_is_in_key_order(q) &&
+			       index_wants_key(buf_slice(&s->engine->prefixes),
+					       q->prefix)
+		       ? err_because(CAUSE_NEEDS_SCAN, r)
+		       : r;
+}
+
 int searching_end(struct secondary_search *s, struct search_result *result)
 {
 	struct engine *e = s->engine;
@@ -524,7 +537,7 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 			return SECONDARY_AGAIN;
 	}
 	if (s->job.result != 0)
-		return job_result(&s->job);
+		return refuse(s);
 	e->stalled &= s->scope.scan != NULL;
 	e->quiet_searches++;
 	e->quiet_hits += s->answer.result.total;

@@ -50,6 +50,18 @@ sheets() {
 	assert_output "$(seq 51 100)"
 }
 
+# bats test_tags=full
+@test "rows beyond the reply limit never come from outside the server's --search" {
+	seq 200 | awk '{ printf "%s:%03d\t{\"n\":%d", $1 <= 100 ? "a" : "b", $1, $1
+		for (i = 0; i < 1000; i++) printf "%100s", ""
+		print "}" }' | kv-set -d s --bulk
+	start_server --max-memory 64M --search a:
+	run -65 kv-search --columns n
+	assert_output --partial 'with --where or --prefix'
+	run -0 kv-search --columns n -p a:
+	assert_output "$(seq 100)"
+}
+
 @test "CSV keeps tabs and newlines, and escapes other control characters" {
 	kv-set -d s control $'a\tb\nc\ed'
 	run -0 kv-get -d s --csv -p control
