@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Keys asked for in one request; how many hardly matters beyond a few. */
@@ -299,7 +300,10 @@ static bool has_collection(const struct reply *reply)
 static int print_some(struct printer *p, struct slice *keys, size_t count,
 		      int *missed)
 {
-	struct request req = {.op = OP_MGET, .keys = keys, .nkeys = count};
+	struct request req = {.op = OP_MGET,
+			      .keys = keys,
+			      .nkeys = count,
+			      .keys_expected = p->keys_expected};
 	struct arena kept = {0};
 	struct reply reply, first;
 	size_t half = count / 2;
@@ -381,6 +385,18 @@ static int read_keys(struct lines *in, struct database *db, struct slice *keys,
 	return r;
 }
 
+/* From the lines that were read; 0 unless it is a file. */
+static uint64_t estimate_lines(const struct lines *in)
+{
+	uint64_t used = in->in.dropped + in->in.at;
+	struct stat st;
+
+	return used != 0 && fstat(in->in.fd, &st) == 0 && S_ISREG(st.st_mode)
+		       ? (uint64_t)((double)st.st_size / (double)used *
+				    (double)in->number)
+		       : 0;
+}
+
 int print_listed(struct printer *p, const struct kv_options *where,
 		 unsigned database)
 {
@@ -401,6 +417,8 @@ int print_listed(struct printer *p, const struct kv_options *where,
 		arena_empty(&db.memory);
 		more = read_keys(&in, &db, keys, &n);
 		r = more < 0 ? more : 0;
+		if (more == 1 && p->keys_expected == 0 && !p->reads_pipe)
+			p->keys_expected = estimate_lines(&in);
 		if (r == 0 && p->db == NULL)
 			r = print_open(p, where);
 		if (r == 0 && n != 0)

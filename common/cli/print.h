@@ -21,12 +21,13 @@ struct printer {
 	enum record_format format;
 	unsigned scan_flags; /* SCAN_DATABASE_0; with keys_only, SCAN_DAMAGED */
 	bool keys_only, values_only;
-	bool counts_only;    /* with keys_only: nothing is printed */
-	bool hides_database; /* lines show keys by their names in it */
-	bool opens_lazily;   /* a read comes before any output */
-	bool reads_pipe;     /* for its keys */
-	bool in_record;	     /* the last part had `more` */
-	uint64_t printed;    /* records */
+	bool counts_only;	/* with keys_only: nothing is printed */
+	bool hides_database;	/* lines show keys by their names in it */
+	bool opens_lazily;	/* a read comes before any output */
+	bool reads_pipe;	/* for its keys */
+	bool in_record;		/* the last part had `more` */
+	uint64_t keys_expected; /* see struct request */
+	uint64_t printed;	/* records */
 	struct progress_line progress;
 };
 

@@ -370,6 +370,9 @@ struct request {
 	 * `was_next`. */
 	const struct request *next;
 	bool was_next;
+	/* About how many keys this and further requests will name; or 0. Only a
+	 * store in the same process is told. */
+	uint64_t keys_expected;
 	bool debug_unreliable;
 	/* Joined writes: they fail, without effect, if they would have to wait.
 	 */

@@ -42,6 +42,7 @@ static bool prunes(const struct store *s, const struct request *req)
 static bool wants_all(const struct store *s, const struct request *req)
 {
 	size_t n = req->nkeys + req->nchanges;
+	uint64_t named = MAX(s->demand->named + n, req->keys_expected);
 
 	/* Long transactions need all keys. */
 	if (s->serves)
@@ -52,8 +53,7 @@ static bool wants_all(const struct store *s, const struct request *req)
 		return s->demand->entries <= DEMAND_LOAD_MAX ||
 		       s->ident.registers;
 	return !prunes(s, req) && !op_searches(req->op) &&
-	       (is_much(s, req,
-			MAX(s->demand->named + n, keydir_count(&s->keys))) ||
+	       (is_much(s, req, MAX(named, keydir_count(&s->keys))) ||
 		(req->op != OP_DELETE && demand_has_written_much(s)));
 }
 
