@@ -465,7 +465,9 @@ churn() {
 	kv-del --prefix u --chunk 5000
 }
 
-# outgrow KEYS - n1 has room for 23,000 of the cluster's values.
+# outgrow KEYS - n1 has room for 23,000 of the cluster's values. It is offered a
+# snapshot if it lacks more than half of the live data. The leader counts that in
+# whole segments, so a test must stay 8,000 values away from that point.
 outgrow() {
 	small_disk 24m n1
 	start_cluster 3
@@ -485,9 +487,8 @@ outgrow() {
 }
 
 @test "a follower is refilled if its store leaves no room for a snapshot" {
-	outgrow 35000
-	kv-del --prefix k0
-	kv-del --prefix k1
+	outgrow 40000
+	for prefix in k0 k1 k2{0..4}; do kv-del --prefix "$prefix"; done
 	kv-set after 1
 	eventually kv-get -a unix:n1/kv.sock --stale-ok after
 	await_info n1 state ok
@@ -505,12 +506,12 @@ outgrow() {
 }
 
 @test "a follower is not erased for a snapshot that its whole disk cannot hold" {
-	outgrow 50000
+	outgrow 70000
 	id=$(node_info n1 node_id)
 	has_tried() { [ "$(grep -c 'cannot receive a snapshot' n1.log)" -ge 4 ]; }
 	eventually has_tried
 	kill_node n2
-	mount -o remount,size=200m n1
+	mount -o remount,size=300m n1
 	eventually kv-set -a "127.0.0.1:${ports[n3]}" after 1
 	assert_equal "$(node_info n1 node_id)" "$id"
 }
