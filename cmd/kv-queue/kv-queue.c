@@ -1,7 +1,8 @@
 /*
- * kv-queue - add, run, list, await and retry jobs.
+ * kv-queue - add, run, list, await, cancel and retry jobs.
  */
 #include "kv-queue_add.h"
+#include "kv-queue_cancel.h"
 #include "kv-queue_retry.h"
 
 #include "base/clock.h"
@@ -20,6 +21,7 @@
 	"       kv-queue work [options] PREFIX COMMAND [ARGUMENT...]\n"       \
 	"       kv-queue list [options] PREFIX\n"                             \
 	"       kv-queue wait [options] PREFIX\n"                             \
+	"       kv-queue cancel [options] PREFIX KEY...\n"                    \
 	"       kv-queue retry [options] PREFIX [KEY...]\n"                   \
 	"\n"                                                                  \
 	"A queue is the keys that begin with PREFIX. add stores VALUE, or "   \
@@ -28,7 +30,8 @@
 	"input,\n"                                                            \
 	"and deletes the job if that succeeds. retry moves dead letters "     \
 	"back.\n"                                                             \
-	"wait returns when the queue is empty.\n"                             \
+	"wait returns when the queue is empty. cancel removes jobs, and "     \
+	"stops them.\n"                                                       \
 	"Options come before PREFIX. It works on a plain directory, too.\n"   \
 	"\nExamples:\n"                                                       \
 	"  $ kv-queue add mail: 'to ada'\n"                                   \
@@ -41,25 +44,27 @@ struct job {
 	struct add_options add;
 	char **rest;			      /* the operands after PREFIX */
 	char dead[KV_KEY_MAX + sizeof(DEAD)]; /* the default of --dead */
-	bool json, values, gives_up;
+	bool json, values, gives_up, has_results;
 };
+
+static int check_prefixes(const struct client_queue *q)
+{
+	const struct request take = {.range.prefix = q->prefix,
+				     .job = {.tries = q->dead.len != 0,
+					     .dead = q->dead,
+					     .results = q->results}};
+
+	return job_check_take(&take);
+}
 
 static int add(const struct job *job, struct out *out)
 {
-	return add_jobs(job->holder.where, job->holder.queue.prefix,
-			job->rest[0], &job->add, out);
-}
+	const struct client_queue *q = &job->holder.queue;
+	int r = check_prefixes(q);
 
-/* It lists its locks, which are no jobs. */
-static int refuse_masterless(kv *db)
-{
-	bool has_queues;
-	int r = client_has_queues(db, &has_queues);
-
-	return r != 0 || has_queues
-		       ? r
-		       : err_set(KV_EUSAGE, "a masterless cluster does not "
-					    "support job queues");
+	return r != 0 ? r
+		      : add_jobs(job->holder.where, q, job->rest[0], &job->add,
+				 out);
 }
 
 static int list(const struct job *job, struct out *out)
@@ -67,12 +72,13 @@ static int list(const struct job *job, struct out *out)
 	kv *db = NULL;
 	int r = lock_list_open(&db, &job->holder.where);
 
+	/* A masterless cluster would list its locks, which are no jobs. */
 	if (r == 0 && !autostart_is_used())
-		r = refuse_masterless(db);
+		r = lock_refuse_masterless(db, "job queues");
 	if (r == 0)
 		r = lock_list_jobs(
 			db, job->holder.queue.prefix,
-			(job->json ? LIST_JSON : 0) |
+			LIST_QUEUE | (job->json ? LIST_JSON : 0) |
 				(job->values ? LIST_VALUES : 0) |
 				(job->holder.queue.nested ? 0 : LIST_NAME),
 			out);
@@ -95,8 +101,8 @@ static int await(const struct job *job, struct out *out)
 	where.server_only = false;
 	where.read_only = true;
 	r = kv_open(&db, &where);
-	if (r == 0 && !client_is_embedded(db))
-		r = refuse_masterless(db);
+	if (r == 0)
+		r = lock_refuse_masterless(db, "job queues");
 	kv_close(db);
 	return r != 0 ? r
 		      : wait_for_no_strings(&where, h->queue.prefix,
@@ -106,15 +112,25 @@ static int await(const struct job *job, struct out *out)
 static int retry(const struct job *job, struct out *out)
 {
 	const struct client_queue *q = &job->holder.queue;
-	const struct request take = {.range.prefix = q->prefix,
-				     .job = {.tries = 1, .dead = q->dead}};
 	kv *db = NULL;
-	int r = job_check_limit(&take);
+	int r = check_prefixes(q);
 
 	if (r == 0)
 		r = kv_open(&db, &job->holder.where);
 	if (r == 0)
 		r = retry_jobs(db, q, job->rest, out);
+	kv_close(db);
+	return r;
+}
+
+static int cancel(const struct job *job, struct out *out)
+{
+	kv *db = NULL;
+	int r = kv_open(&db, &job->holder.where);
+
+	(void)out;
+	if (r == 0)
+		r = cancel_jobs(db, &job->holder.queue, job->rest);
 	kv_close(db);
 	return r;
 }
@@ -127,7 +143,7 @@ static const struct subcommand {
 } commands[] = {
 	{"add", add, "VALUE", 2},	  {"work", NULL, "COMMAND", SIZE_MAX},
 	{"list", list, NULL, 1},	  {"wait", await, NULL, 1},
-	{"retry", retry, NULL, SIZE_MAX},
+	{"retry", retry, NULL, SIZE_MAX}, {"cancel", cancel, "KEY", SIZE_MAX},
 };
 
 static const struct subcommand *find_command(const char *name)
@@ -172,6 +188,10 @@ static void add_options(struct options *o, struct job *job)
 		 .commands = "add"},
 		{"null", '0', NULL, "add --lines: jobs end with NUL",
 		 .given = &job->add.nul, .commands = "add"},
+		{"new", 0, NULL,
+		 "add: skip values that are in the queue, are dead letters, or "
+		 "have succeeded in --results",
+		 .given = &job->add.only_new, .commands = "add"},
 		{"delay", 0, "SECONDS", "add: no worker gets the job earlier",
 		 .number = &job->add.delay_ms, .unit = OPTION_SECONDS,
 		 .commands = "add"},
@@ -185,7 +205,8 @@ static void add_options(struct options *o, struct job *job)
 		{"nested", 0, NULL,
 		 "every key that begins with PREFIX is a job, even one of "
 		 "another queue",
-		 .given = &h->queue.nested, .commands = "work list wait retry"},
+		 .given = &h->queue.nested,
+		 .commands = "add work list wait retry cancel"},
 		{.help = "\nwork (wait has -n and -w):"},
 		{"arg", 0, NULL,
 		 "pass the job as the last ARGUMENT, or for {}; {.} has no "
@@ -200,6 +221,21 @@ static void add_options(struct options *o, struct job *job)
 		{"progress", 0, NULL,
 		 "show progress on a terminal, and print a summary",
 		 .given = &h->each.shows_progress, .commands = "work"},
+		{"results", 0, "PREFIX",
+		 "record each finished job as JSON, with its status and output",
+		 .given = &job->has_results, .slice = &h->queue.results,
+		 .commands = "add work retry"},
+		{"time-limit", 0, "SECONDS",
+		 "end an attempt after this time; it fails with status 124",
+		 .number = &h->each.limit_ms, .unit = OPTION_SECONDS, .min = 1,
+		 .commands = "work"},
+		{"group", 0, NULL,
+		 "print each job's output in one piece when it ends",
+		 .given = &h->each.groups, .commands = "work"},
+		{"halt", 0, NULL,
+		 "start no job after one was given up, or without --tries has "
+		 "failed",
+		 .given = &h->each.halts, .commands = "work"},
 		{"give-up-on", 0, "STATUS",
 		 "do not retry a job that exits with STATUS; may be repeated",
 		 .given = &job->gives_up, .take = take_status, .repeats = true,
@@ -232,22 +268,32 @@ static void add_options(struct options *o, struct job *job)
 }
 
 static void choose_dead_letters(struct job *job, const char *prefix,
-				bool retries)
+				bool reads_them)
 {
 	struct client_queue *q = &job->holder.queue;
 
+	job->holder.each.has_tries = q->limit != 0;
 	if (job->gives_up && q->limit == 0)
 		q->limit = JOB_TRIES_MAX;
 	snprintf(job->dead, sizeof(job->dead), DEAD "%s", prefix);
-	if (q->dead.len == 0 && (q->limit != 0 || retries))
+	if (q->dead.len == 0 && (q->limit != 0 || reads_them))
 		q->dead = slice_str(job->dead);
 }
 
 static int check_options(struct job *job, const struct subcommand *command,
 			 const struct options *o)
 {
+	const struct client_queue *q = &job->holder.queue;
+
 	if (o->noperands == 0 || o->operands[0][0] == '\0')
 		return err_set(KV_EUSAGE, "missing PREFIX");
+	if (job->has_results && q->results.len == 0)
+		return err_set(KV_EUSAGE,
+			       "--results requires a non-empty prefix");
+	if (command->run == add && !job->add.only_new &&
+	    (job->has_results || q->dead.len != 0 || q->nested))
+		return err_set(KV_EUSAGE, "add takes --results, --dead and "
+					  "--nested only with --new");
 	if (job->add.nul && !job->add.lines)
 		return err_set(KV_EUSAGE, "--null requires --lines");
 	if (job->add.escapes && (!job->add.lines || job->add.nul))
@@ -275,7 +321,8 @@ static int check_options(struct job *job, const struct subcommand *command,
 			       "expires before it can run");
 	job->holder.queue.prefix = slice_str(o->operands[0]);
 	job->rest = o->operands + 1;
-	choose_dead_letters(job, o->operands[0], command->run == retry);
+	choose_dead_letters(job, o->operands[0],
+			    command->run == retry || job->add.only_new);
 	if (command->run != NULL)
 		return 0;
 	job->rest += strcmp(job->rest[0], "--") == 0 && job->rest[1] != NULL;
@@ -340,7 +387,8 @@ int main(int argc, char **argv)
 	options_parse(&o, argc, argv);
 	if (command == NULL)
 		return program_fail(err_set(
-			KV_EUSAGE, "expected add, work, list, wait or retry"));
+			KV_EUSAGE,
+			"expected add, work, list, wait, cancel or retry"));
 	r = check_options(&job, command, &o);
 	if (r == 0 && command->run != add)
 		r = check_separator(&job.holder);

@@ -6,6 +6,8 @@
  */
 #include "kv-queue_add.h"
 
+#include "kv-queue_new.h"
+
 #include "base/input.h"
 #include "cli/lines.h"
 #include "cli/program.h"
@@ -65,32 +67,49 @@ static int read_lines(struct new_jobs *jobs, const struct add_options *how)
 	return r;
 }
 
-static int push(kv *db, struct new_jobs *jobs, const struct add_options *how,
-		struct buf *made)
+static struct change *point_to_values(const struct new_jobs *jobs)
 {
-	const struct kv_write write = {.ttl_ms = how->ttl_ms};
 	struct change *changes = (void *)jobs->changes.data;
 	const char *value = jobs->values.len != 0 ? jobs->values.data : "";
-	struct slice key;
-	int r;
 
 	for (size_t i = 0; i < jobs->n; i++) {
 		changes[i].value.data = value;
 		value += changes[i].value.len;
 	}
-	r = lock_push_jobs(db, changes, jobs->n, &write, how->delay_ms, &key);
-	if (r != 0)
-		return r;
-	buf_append_slice(made, key);
-	return buf_failed(made) ? err_set(KV_ENOMEM, "out of memory") : 0;
+	return changes;
 }
 
-int add_jobs(struct kv_options where, struct slice prefix, const char *value,
-	     const struct add_options *how, struct out *out)
+/* Leaves in jobs->n how many it has added. */
+static int push(const struct kv_options *where,
+		const struct client_queue *queue, struct new_jobs *jobs,
+		const struct add_options *how, struct buf *made)
 {
-	struct new_jobs jobs = {.prefix = prefix};
-	struct buf made = {0};
+	const struct kv_write write = {.ttl_ms = how->ttl_ms};
+	struct change *changes = point_to_values(jobs);
+	bool selects = how->only_new && jobs->n != 0;
+	struct new_jobs_turn turn = {0};
+	struct slice key = {0};
 	kv *db = NULL;
+	int r = selects ? new_jobs_begin(&turn, &db, *where, queue->prefix)
+			: kv_open(&db, where);
+
+	if (r == 0 && selects)
+		r = new_jobs_select(&turn, db, queue, changes, &jobs->n);
+	if (r == 0 && jobs->n != 0)
+		r = lock_push_jobs(db, turn.lock.token != 0 ? &turn.lock : NULL,
+				   changes, jobs->n, &write, how->delay_ms,
+				   &key);
+	buf_append_slice(made, key);
+	new_jobs_end(&turn, db);
+	kv_close(db);
+	return r == 0 && buf_failed(made) ? err_no_memory("the new keys") : r;
+}
+
+int add_jobs(struct kv_options where, const struct client_queue *queue,
+	     const char *value, const struct add_options *how, struct out *out)
+{
+	struct new_jobs jobs = {.prefix = queue->prefix};
+	struct buf made = {0};
 	int r = 0;
 
 	if (how->lines)
@@ -105,10 +124,7 @@ int add_jobs(struct kv_options where, struct slice prefix, const char *value,
 	where.server_only = false;
 	where.create = true;
 	if (r == 0)
-		r = kv_open(&db, &where);
-	if (r == 0 && jobs.n != 0)
-		r = push(db, &jobs, how, &made);
-	kv_close(db);
+		r = push(&where, queue, &jobs, how, &made);
 	for (size_t i = 0; r == 0 && i < jobs.n; i++) {
 		char key[KV_KEY_MAX + SERIAL_DIGITS];
 		const struct item job = {

@@ -5,16 +5,16 @@
 #define CMD_KV_QUEUE_ADD_H
 
 #include "cli/out.h"
-#include "kv.h"
+#include "client/lock.h"
 
 struct add_options {
 	uint64_t delay_ms, ttl_ms;
-	bool lines, nul, escapes;
+	bool lines, nul, escapes, only_new;
 };
 
 /* Adds `value`, standard input if that is "-", or with `lines` each line of
  * standard input, and prints the keys. 0 or KV_E... with err_text(). */
-int add_jobs(struct kv_options where, struct slice prefix, const char *value,
-	     const struct add_options *how, struct out *out);
+int add_jobs(struct kv_options where, const struct client_queue *queue,
+	     const char *value, const struct add_options *how, struct out *out);
 
 #endif

@@ -5,7 +5,7 @@
  * never lost or doubled. It gets its old name back, and with that its place in
  * the queue. A write that is refused is bisected, down to the jobs that are at
  * fault. That also meets a server's size limit, and Ceph's need for a single
- * hash tag.
+ * hash tag. The same write deletes the job's result.
  */
 #include "kv-queue_retry.h"
 
@@ -21,15 +21,15 @@
 
 struct move {
 	struct change from, to;
+	struct slice result; /* its key; or empty */
 };
-_Static_assert(sizeof(struct move) == 2 * sizeof(struct change),
-	       "an array of moves is one of changes");
 
 struct retry {
 	kv *db;
 	const struct client_queue *queue;
 	struct out *out;
 	struct buf moves; /* that are not written yet: about a page of a scan */
+	struct buf changes;  /* of one write */
 	struct arena memory; /* of their keys and values */
 	bool moved, missed;
 };
@@ -53,14 +53,32 @@ static int pass_over(struct retry *t, struct slice key, int r)
 	return 0;
 }
 
+static int try_moves(struct retry *t, const struct move *moves, size_t n)
+{
+	struct request req = {.op = OP_BULK_SET, .exact_deadlines = true};
+	struct reply reply;
+
+	buf_clear(&t->changes);
+	for (size_t i = 0; i < n; i++) {
+		const struct change changes[] = {
+			moves[i].from,
+			moves[i].to,
+			{.key = moves[i].result, .kind = CHANGE_DELETE}};
+
+		buf_append(&t->changes, changes,
+			   (moves[i].result.len != 0 ? 3 : 2) *
+				   sizeof(*changes));
+	}
+	if (buf_failed(&t->changes))
+		return err_no_memory("the dead letters");
+	req.changes = (struct change *)t->changes.data;
+	req.nchanges = t->changes.len / sizeof(*req.changes);
+	return client_ask(t->db, &req, &reply);
+}
+
 static int write_moves(struct retry *t, struct move *moves, size_t n)
 {
-	const struct request req = {.op = OP_BULK_SET,
-				    .changes = (struct change *)moves,
-				    .nchanges = 2 * n,
-				    .exact_deadlines = true};
-	struct reply reply;
-	int r = client_ask(t->db, &req, &reply);
+	int r = try_moves(t, moves, n);
 
 	if (n > 1 && (is_about_job(r) || r == KV_EUSAGE || r == KV_ETOOBIG ||
 		      r == KV_EPERM || r == KV_EFULL)) {
@@ -77,12 +95,51 @@ static int write_moves(struct retry *t, struct move *moves, size_t n)
 	return out_step(t->out);
 }
 
+/* Looks up the results that the states of these dead letters name. A server
+ * that does not know the request is too old to have stored any. */
+static int find_results(struct retry *t, struct move *moves, size_t n)
+{
+	struct request req = {.op = OP_LOCKS,
+			      .range.prefix = t->queue->dead,
+			      .job.action = JOB_RESULTS};
+	struct reply reply, page;
+
+	for (size_t i = 0; i < n;) {
+		const struct item *item, *end;
+		int r;
+
+		req.range.from = moves[i].from.key;
+		req.range.limit = n - i;
+		r = client_ask(t->db, &req, &reply);
+		if (r != 0)
+			return r == KV_EDATA ? 0 : r;
+		if (!reply_clone(&page, &reply, &t->memory))
+			return err_no_memory("the dead letters");
+		item = page.items;
+		end = item + page.nitems;
+		/* The page serves as long as the keys ascend within it. */
+		do {
+			while (item != end &&
+			       slice_cmp(item->key, moves[i].from.key) < 0)
+				item++;
+			if (item != end && item->value.len != 0 &&
+			    slice_eq(item->key, moves[i].from.key))
+				moves[i].result = item->value;
+		} while (++i < n &&
+			 slice_cmp(moves[i - 1].from.key, moves[i].from.key) <
+				 0 &&
+			 (page.nitems == 0 ||
+			  slice_cmp(moves[i].from.key, end[-1].key) <= 0));
+	}
+	return 0;
+}
+
 static int write_all(void *arg)
 {
 	struct retry *t = arg;
 	struct move *moves = (struct move *)t->moves.data;
 	size_t n = t->moves.len / sizeof(*moves);
-	int r = 0;
+	int r = find_results(t, moves, n);
 
 	for (size_t i = 0; r == 0 && i < n; i += WRITE_JOBS)
 		r = write_moves(t, moves + i, MIN(n - i, WRITE_JOBS));
@@ -101,15 +158,17 @@ static struct slice copy_to(char **at, struct slice s)
 
 static int add_move(struct retry *t, const struct item *job)
 {
-	struct slice prefix = t->queue->prefix;
+	struct slice prefix = t->queue->prefix, results = t->queue->results;
 	struct slice rest = slice_from(job->key, t->queue->dead.len);
 	char *at = arena_alloc(&t->memory, 1,
-			       item_bytes(job) + prefix.len + rest.len);
+			       item_bytes(job) + prefix.len + results.len +
+				       2 * rest.len);
 	struct move m = {
-		{.kind = CHANGE_DELETE,
-		 .condition = KV_IF_VERSION,
-		 .if_version = job->version},
-		{.expires_ms = job->expires_ms, .condition = KV_IF_ABSENT},
+		.from = {.kind = CHANGE_DELETE,
+			 .condition = KV_IF_VERSION,
+			 .if_version = job->version},
+		.to = {.expires_ms = job->expires_ms,
+		       .condition = KV_IF_ABSENT},
 	};
 
 	if (at == NULL)
@@ -119,6 +178,9 @@ static int add_move(struct retry *t, const struct item *job)
 	m.to.key.len += copy_to(&at, rest).len;
 	m.to.value = copy_to(&at, job->value);
 	m.to.vector = copy_to(&at, job->vector);
+	m.result = copy_to(&at, results);
+	if (results.len != 0)
+		m.result.len += copy_to(&at, rest).len;
 	buf_append(&t->moves, &m, sizeof(m));
 	return buf_failed(&t->moves) ? err_no_memory("the dead letters") : 0;
 }
@@ -196,6 +258,7 @@ int retry_jobs(kv *db, const struct client_queue *queue, char *const *keys,
 		program_complain();
 	}
 	buf_release(&t.moves);
+	buf_release(&t.changes);
 	arena_release(&t.memory);
 	return r == 0 && (t.missed || !t.moved) ? KV_ENOTFOUND : r;
 }

@@ -425,6 +425,8 @@ static int run_tree(struct tree *t)
 
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
+	if (t->how->prepare != NULL)
+		t->how->prepare(t->how->arg);
 	if (t->how->group != REAPER_SHARED_GROUP)
 		return supervise(t);
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||

@@ -42,6 +42,9 @@ struct reaper_command {
 	/* Executes the command in the new process, where all signals are
 	 * blocked. Returns an exit status if that fails. */
 	int (*exec)(void *arg);
+	/* Called before that in the caller's child, to close descriptors that
+	 * it must not hold. NULL: none. */
+	void (*prepare)(void *arg);
 	void *arg;
 	enum reaper_group group;
 	char **caller_argv; /* of main(); for REAPER_SHARED_GROUP */

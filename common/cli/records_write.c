@@ -194,7 +194,7 @@ void record_json_string(struct buf *out, const char *text)
 {
 	size_t from = out->len;
 
-	json_write_message(out, text);
+	json_write_lossy(out, slice_str(text));
 	record_escape_json(out, from);
 }
 

@@ -50,6 +50,18 @@ int lock_name_holder(struct buf *out)
 		       : 0;
 }
 
+int lock_refuse_masterless(kv *db, const char *what)
+{
+	bool has_queues;
+	int r = client_has_queues(db, &has_queues);
+
+	return r != 0 || has_queues
+		       ? r
+		       : err_set(KV_EUSAGE,
+				 "a masterless cluster does not support %s",
+				 what);
+}
+
 static int keep_job(struct client_queue *q, const struct reply *reply)
 {
 	const struct item *item = reply->items;
@@ -91,6 +103,7 @@ static struct request request_for(const struct client_lock *lock,
 		req.range.prefix = q->prefix;
 		req.job.tries = q->limit;
 		req.job.dead = q->dead;
+		req.job.results = q->results;
 		req.job.nested = q->nested;
 		change->condition = q->endless ? KV_ALWAYS : KV_IF_PRESENT;
 	}
@@ -239,6 +252,37 @@ int lock_keep(kv *db, struct client_lock *lock)
 	return r;
 }
 
+/* Its lock is listed without a running attempt. Damage to the job's state has
+ * that effect too, but leaves its key. */
+static bool is_cancelled(kv *db, const struct client_lock *lock)
+{
+	struct slice name = lock->name;
+	const struct request list = {.op = OP_LOCKS,
+				     .range = {.prefix = name, .limit = 1},
+				     .job.action = JOB_LIST};
+	const struct request get = {.op = OP_GET, .keys = &name, .nkeys = 1};
+	struct reply reply;
+
+	if (client_ask(db, &list, &reply) != 0 || reply.nitems == 0 ||
+	    reply.items->version != lock->token ||
+	    !slice_has_prefix(reply.items->value, slice_str("held\t")))
+		return false;
+	return client_ask(db, &get, &reply) == 0 &&
+	       (!reply.items->found ||
+		reply.items->version != lock->queue->version);
+}
+
+bool lock_job_is_cancelled(kv *db, const struct client_lock *lock)
+{
+	unsigned timeout_ms = client_timeout_ms(db);
+	bool cancelled;
+
+	client_set_timeout(db, (unsigned)(lock->ttl_ms / 12));
+	cancelled = is_cancelled(db, lock);
+	client_set_timeout(db, timeout_ms);
+	return cancelled;
+}
+
 /* What an unlock reports, and its result. */
 struct release {
 	struct change change;
@@ -246,6 +290,7 @@ struct release {
 	struct job_options job;
 	bool takes_next;
 	struct slice dead;
+	bool is_gone;
 };
 
 static int unlock(kv *db, const struct client_lock *lock, struct release *how)
@@ -274,8 +319,10 @@ static int unlock(kv *db, const struct client_lock *lock, struct release *how)
 		req.job.nested = lock->queue->nested;
 	}
 	r = client_ask(db, &req, &reply);
-	if (r == 0)
+	if (r == 0) {
 		how->dead = reply.made;
+		how->is_gone = reply.job.is_gone;
+	}
 	if (r == 0 && how->takes_next)
 		lock->queue->asked_ms = began_ms;
 	return r;
@@ -370,6 +417,7 @@ int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next)
 		.change.key = lock->name,
 		.change.condition = KV_IF_VERSION,
 		.change.if_version = lock->queue->version,
+		.job.result = buf_slice(&lock->queue->result),
 		.takes_next = takes_next,
 	};
 
@@ -382,16 +430,20 @@ int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 	struct release how = {
 		.change.key = lock->name,
 		.pause_ms = pause_ms,
-		.job = {.end = JOB_EXITED, .status = status, .tries = gives_up},
+		.job = {.end = JOB_EXITED,
+			.status = status,
+			.tries = gives_up,
+			.result = buf_slice(&lock->queue->result)},
 	};
 	int r = insist(db, lock, &how);
 
 	*dead = how.dead;
+	lock->queue->is_gone = how.is_gone;
 	return r;
 }
 
-int lock_push_jobs(kv *db, struct change *jobs, size_t n,
-		   const struct kv_write *write, uint64_t delay_ms,
+int lock_push_jobs(kv *db, const struct client_lock *fence, struct change *jobs,
+		   size_t n, const struct kv_write *write, uint64_t delay_ms,
 		   struct slice *key)
 {
 	const struct request req = {
@@ -399,6 +451,8 @@ int lock_push_jobs(kv *db, struct change *jobs, size_t n,
 		.changes = jobs,
 		.nchanges = n,
 		.delay_ms = delay_ms,
+		.lock = fence != NULL ? fence->name : slice_of(NULL, 0),
+		.token = fence != NULL ? fence->token : 0,
 		.debug_unreliable = write->debug_unreliable,
 	};
 	uint64_t expires_ms = client_expiry(write->ttl_ms);

@@ -14,10 +14,11 @@
 /* Keys that begin with the prefix, each of which is a job. */
 struct client_queue {
 	struct slice prefix;
-	bool nested;	   /* see job_options.nested */
-	bool endless;	   /* no job is no end: others will come */
-	uint32_t limit;	   /* after this many failures; 0: never, */
-	struct slice dead; /* a job moves to this prefix */
+	bool nested;	      /* see job_options.nested */
+	bool endless;	      /* no job is no end: others will come */
+	uint32_t limit;	      /* after this many failures; 0: never, */
+	struct slice dead;    /* a job moves to this prefix */
+	struct slice results; /* the prefix of its result; empty: none */
 	/* Called whenever a request of lock_take() got no job; may be NULL. */
 	void (*before_wait)(void);
 	/* The one that was taken; there is a NUL behind both. */
@@ -25,6 +26,8 @@ struct client_queue {
 	uint64_t version;
 	uint64_t tries;	    /* so often it was taken before, and not done */
 	bool wants_renewal; /* see job_outcome */
+	struct buf result; /* for the report of its end; see ops/job_result.h */
+	bool is_gone;	   /* lock_fail_job() has found it deleted */
 	/* When the report of its end asked for the next one, which lock_take()
 	 * has yet to fetch; 0: it did not. */
 	uint64_t asked_ms;
@@ -50,6 +53,9 @@ uint64_t lock_clock_ms(void);
 /* "HOST PID RANDOM", with tabs, for client_lock.holder. KV_ENOMEM. */
 int lock_name_holder(struct buf *out);
 
+/* KV_EUSAGE on a masterless cluster, which does not support `what`. */
+int lock_refuse_masterless(kv *db, const char *what);
+
 /* Asks for the lock, and for at most wait_ms again until it is free; 0: once.
  * KV_ECONDITION: the text says who holds it. KV_ENOTFOUND: the queue is empty.
  * KV_EUNREACHABLE: no server has answered for patience_ms. It has two thirds of
@@ -61,6 +67,10 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 int lock_renew(kv *db, struct client_lock *lock);
 /* The same, but it leaves a server that hangs in time to ask another. */
 int lock_keep(kv *db, struct client_lock *lock);
+
+/* Whether the job that is held has been cancelled. It leaves a server that
+ * hangs in time for the next renewal, and is false after an error. */
+bool lock_job_is_cancelled(kv *db, const struct client_lock *lock);
 
 /* Gives the lock back, or the place among those who wait. Of a queue: all that
  * this holder has of it. */
@@ -88,13 +98,18 @@ int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next);
 int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 		  bool gives_up, uint64_t pause_ms, struct slice *dead);
 
+/* Ends the name of the lock under which "kv-queue add --new" compares and adds.
+ */
+#define ADD_LOCK_SUFFIX " (adding new jobs)"
+
 struct change;
 
 /* As kv_push(), for jobs that no worker gets before delay_ms have passed. Each
  * has the queue's prefix as its key. *key is the new key, from which push_key()
- * derives those of several jobs. It is valid until the next call on the kv. */
-int lock_push_jobs(kv *db, struct change *jobs, size_t n,
-		   const struct kv_write *write, uint64_t delay_ms,
+ * derives those of several jobs. It is valid until the next call on the kv.
+ * The write is fenced if `fence` is not NULL. */
+int lock_push_jobs(kv *db, const struct client_lock *fence, struct change *jobs,
+		   size_t n, const struct kv_write *write, uint64_t delay_ms,
 		   struct slice *key);
 
 #endif

@@ -105,8 +105,8 @@ static void do_next(struct txn *t)
 	demand_scan_next(txn_of(t)->s, &t->cursor);
 }
 
-/* Items lie all over the log, so whoever came back to a small one at the end of
- * the page would miss the cache again. */
+/* Items are scattered over the log, so a small one is copied now: a second
+ * visit at the end of the page would miss the CPU cache again. */
 static void do_item(struct txn *t, struct item *item)
 {
 	struct store *s = txn_of(t)->s;

@@ -1,5 +1,9 @@
 /*
  * job.c - see job.h. kv-store(5) describes the record.
+ *
+ * A record that names a result has no limit in the field that older front ends
+ * of a Ceph store read. They keep the rest of it, and never move the job
+ * without its result.
  */
 #include "ops/job.h"
 
@@ -8,6 +12,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "ops/floor.h"
+#include "ops/job_result.h"
 #include "ops/ops.h"
 #include "txn/strings.h"
 
@@ -16,6 +21,7 @@
 #include <sys/param.h>
 
 #define HEADER_BYTES ((size_t)27)
+#define RESULT_HEADER_BYTES ((size_t)8)
 
 static bool read_backoff(struct slice holder, int64_t *first, int64_t *max)
 {
@@ -63,6 +69,22 @@ static struct slice state_key(struct txn *t, struct slice name)
 	return slice_of(key, len + name.len);
 }
 
+/* With JOB_HAS_RESULT, the limit and the result's key precede the prefix. */
+static void decode_result(struct job_state *s)
+{
+	struct slice rest = s->dead;
+
+	s->queue_len &= ~JOB_HAS_RESULT;
+	s->dead.len = 0;
+	if (rest.len < RESULT_HEADER_BYTES ||
+	    get_le32(rest.data + 4) > rest.len - RESULT_HEADER_BYTES)
+		return;
+	s->tries = get_le32(rest.data);
+	s->result = slice_of(rest.data + RESULT_HEADER_BYTES,
+			     get_le32(rest.data + 4));
+	s->dead = slice_from(rest, RESULT_HEADER_BYTES + s->result.len);
+}
+
 bool job_state_read(struct txn *t, struct slice name, struct job_state *s)
 {
 	struct txn_access before = txn_unrestrict(t, true);
@@ -80,13 +102,15 @@ bool job_state_read(struct txn *t, struct slice name, struct job_state *s)
 		.attempts = get_le32(p + 8),
 		.failures = get_le32(p + 12),
 		.tries = get_le32(p + 16),
-		.queue_len = get_le32(p + 20),
+		.queue_len = get_le32(p + JOB_QUEUE_LEN_AT),
 		.running = p[24] != 0,
 		.last = (enum job_end)p[25],
 		.status = (uint8_t)p[26],
 		.dead = slice_of(p + HEADER_BYTES,
 				 item.value.len - HEADER_BYTES),
 	};
+	if (s->queue_len & JOB_HAS_RESULT)
+		decode_result(s);
 	return true;
 }
 
@@ -101,10 +125,13 @@ static int store(struct txn *t, struct change *change, bool system)
 
 int job_state_write(struct txn *t, struct slice name, const struct job_state *s)
 {
-	char *p = txn_alloc(t, HEADER_BYTES + s->dead.len);
+	bool has_result = s->result.len != 0;
+	size_t dead_at = HEADER_BYTES +
+			 (has_result ? RESULT_HEADER_BYTES + s->result.len : 0);
+	char *p = txn_alloc(t, dead_at + s->dead.len);
 	struct change change = {
 		.key = state_key(t, name),
-		.value = slice_of(p, HEADER_BYTES + s->dead.len),
+		.value = slice_of(p, dead_at + s->dead.len),
 	};
 
 	if (p == NULL)
@@ -112,13 +139,20 @@ int job_state_write(struct txn *t, struct slice name, const struct job_state *s)
 	put_le64(p, s->version);
 	put_le32(p + 8, s->attempts);
 	put_le32(p + 12, s->failures);
-	put_le32(p + 16, s->tries);
-	put_le32(p + 20, s->queue_len);
+	put_le32(p + 16, has_result ? 0 : s->tries);
+	put_le32(p + JOB_QUEUE_LEN_AT,
+		 s->queue_len | (has_result ? JOB_HAS_RESULT : 0));
 	p[24] = (char)s->running;
 	p[25] = (char)s->last;
 	p[26] = (char)s->status;
+	if (has_result) {
+		put_le32(p + HEADER_BYTES, s->tries);
+		put_le32(p + HEADER_BYTES + 4, (uint32_t)s->result.len);
+		memcpy(p + dead_at - s->result.len, s->result.data,
+		       s->result.len);
+	}
 	if (s->dead.len != 0)
-		memcpy(p + HEADER_BYTES, s->dead.data, s->dead.len);
+		memcpy(p + dead_at, s->dead.data, s->dead.len);
 	return store(t, &change, true);
 }
 
@@ -172,32 +206,53 @@ enum job_match job_find(struct txn *t, struct slice name,
 	return job->version == s->version ? JOB_SAME : JOB_REPLACED;
 }
 
-int job_check_limit(const struct request *take)
+static bool overlap(struct slice a, struct slice b)
 {
-	const struct range dead = {.prefix = take->job.dead};
+	return a.len != 0 && b.len != 0 &&
+	       (slice_has_prefix(a, b) || slice_has_prefix(b, a));
+}
 
-	if ((take->job.tries != 0) != (dead.prefix.len != 0))
+static int check_prefix(const struct request *take, struct slice prefix,
+			const char *what)
+{
+	const struct range range = {.prefix = prefix};
+
+	if (prefix.len == 0)
+		return 0;
+	if (prefix.len > LOCK_NAME_MAX)
+		return err_set(KV_ETOOBIG,
+			       "%s prefix too long: the limit is %u bytes",
+			       what, LOCK_NAME_MAX);
+	if (key_is_system(prefix))
+		return key_refuse_system();
+	if (overlap(prefix, take->range.prefix))
+		return err_set(KV_EUSAGE,
+			       "the %s prefix overlaps the queue: "
+			       "neither prefix may begin with the other",
+			       what);
+	if (take->rights != NULL &&
+	    !rights_cover(take->rights, RIGHT_WRITE, &range))
+		return rights_refuse_range(take->rights, RIGHT_WRITE, &range);
+	return 0;
+}
+
+int job_check_take(const struct request *take)
+{
+	const struct job_options *job = &take->job;
+	int r;
+
+	if ((job->tries != 0) != (job->dead.len != 0))
 		return err_set(KV_EUSAGE,
 			       "a limit of tries and a non-empty dead-letter "
 			       "prefix must be given together");
-	if (dead.prefix.len == 0)
-		return 0;
-	if (dead.prefix.len > LOCK_NAME_MAX)
-		return err_set(KV_ETOOBIG,
-			       "dead-letter prefix too long: the limit is %u "
-			       "bytes",
-			       LOCK_NAME_MAX);
-	if (key_is_system(dead.prefix))
-		return key_refuse_system();
-	if (slice_has_prefix(dead.prefix, take->range.prefix) ||
-	    slice_has_prefix(take->range.prefix, dead.prefix))
+	r = check_prefix(take, job->dead, "dead-letter");
+	if (r == 0)
+		r = check_prefix(take, job->results, "results");
+	if (r == 0 && overlap(job->results, job->dead))
 		return err_set(KV_EUSAGE,
-			       "the dead-letter prefix overlaps the queue: "
+			       "the results prefix overlaps the dead letters: "
 			       "neither prefix may begin with the other");
-	if (take->rights != NULL &&
-	    !rights_cover(take->rights, RIGHT_WRITE, &dead))
-		return rights_refuse_range(take->rights, RIGHT_WRITE, &dead);
-	return 0;
+	return r;
 }
 
 static bool is_unused(struct txn *t, struct slice key)
@@ -251,7 +306,11 @@ int job_move(struct txn *t, struct slice name, const struct job_state *s,
 		.expires_ms = job->expires_ms,
 	};
 	const struct job_state end = {
-		.version = t->version, .last = s->last, .status = s->status};
+		.version = t->version,
+		.last = s->last,
+		.status = s->status,
+		.result = s->result,
+	};
 	int r = t->failed != 0 ? t->failed : name_dead(t, name, s, &dead.key);
 
 	*moved = dead.key;
@@ -262,4 +321,98 @@ int job_move(struct txn *t, struct slice name, const struct job_state *s,
 	if (r == 0)
 		r = job_state_write(t, dead.key, &end);
 	return r != 0 ? r : job_state_delete(t, name);
+}
+
+int job_name_result(struct txn *t, const struct request *take,
+		    struct slice name, struct job_state *s)
+{
+	struct slice prefix = take->job.results;
+	struct slice rest = slice_from(name, take->range.prefix.len);
+	char text[KEY_TEXT_MAX], *key;
+
+	s->result = prefix;
+	if (prefix.len == 0)
+		return 0;
+	key = txn_alloc(t, prefix.len + rest.len);
+	if (key == NULL)
+		return txn_no_memory();
+	memcpy(mempcpy(key, prefix.data, prefix.len), rest.data, rest.len);
+	s->result = slice_of(key, prefix.len + rest.len);
+	if (key_is_system(s->result))
+		return key_refuse_system();
+	return s->result.len <= KV_KEY_MAX
+		       ? 0
+		       : err_set(KV_ETOOBIG,
+				 "the key for the result of '%s' is too long: "
+				 "use a shorter results prefix",
+				 key_text(name, text));
+}
+
+/* No worker has reported this end, so there is no output. */
+static struct slice describe_end(struct txn *t, const struct request *req,
+				 const struct job_state *s,
+				 const struct item *job,
+				 const struct lock_facts *lock)
+{
+	bool failed = req->changes[0].condition != KV_IF_VERSION;
+	const struct job_result result = {
+		.key = job->key,
+		.job = txn_read_at(t, job, 0, KV_VALUE_MAX),
+		.status = !failed		  ? 0
+			  : s->last == JOB_EXITED ? s->status
+						  : JOB_RESULT_DIED,
+		.worker_died = failed && s->last == JOB_DIED,
+		.attempts = s->attempts,
+		.started_ms = lock->since_ms,
+		.elapsed_ms = txn_now(t) - MIN(txn_now(t), lock->since_ms),
+		.holder = lock->holder,
+	};
+	struct buf text = {0};
+	struct slice value;
+
+	job_result_write(&text, &result);
+	value = txn_copy(t, buf_slice(&text));
+	if (buf_failed(&text))
+		t->failed = txn_no_memory();
+	buf_release(&text);
+	return value;
+}
+
+int job_store_result(struct txn *t, const struct request *req,
+		     const struct job_state *s, const struct item *job,
+		     const struct lock_facts *lock)
+{
+	struct change result = {.key = s->result, .value = req->job.result};
+
+	if (result.key.len == 0)
+		return 0;
+	if (result.value.len == 0)
+		result.value = describe_end(t, req, s, job, lock);
+	else if (req->rights != NULL &&
+		 !rights_allow(req->rights, RIGHT_WRITE, result.key))
+		return rights_refuse(req->rights, RIGHT_WRITE, result.key);
+	return store(t, &result, false);
+}
+
+int job_cancel(struct txn *t, struct slice name, uint64_t *cancelled)
+{
+	struct job_state s;
+	struct item job;
+	bool exists;
+	int r;
+
+	if (t->rights != NULL && !rights_allow(t->rights, RIGHT_WRITE, name))
+		return rights_refuse(t->rights, RIGHT_WRITE, name);
+	if (name.len > LOCK_NAME_MAX || key_is_system(name))
+		return op_delete(t, name, cancelled);
+	if (!job_state_read(t, name, &s) && t->failed == KV_EDAMAGED) {
+		t->failed = 0;
+		s.running = true; /* it may be */
+	}
+	exists = job_find(t, name, &s, &job) != JOB_DELETED;
+	r = exists ? txn_delete(t, name) : t->failed;
+	if (r == 0 && s.running)
+		r = job_state_delete(t, name);
+	*cancelled += exists || s.running;
+	return r != 0 ? r : coroutine_spend(1);
 }

@@ -7,6 +7,9 @@
  * any write to the job's key makes it stale at once. Stale state never affects
  * a job; the coordinator deletes it in the background (coord/locks.h).
  *
+ * The state of a running job outlives the job's key, unless the job is
+ * cancelled. So its worker recognises that by a lock with neither.
+ *
  * These functions ignore the transaction's rights. Those that return bool set
  * txn.failed on error.
  */
@@ -14,8 +17,6 @@
 #define OPS_JOB_H
 
 #include "txn/txn.h"
-
-#define JOB_KEY_PREFIX KEY_SYSTEM_PREFIX "job:"
 
 struct job_state {
 	uint64_t version;  /* of the job's key */
@@ -29,6 +30,8 @@ struct job_state {
 	uint32_t tries;	    /* 0: no limit */
 	uint32_t queue_len; /* of the prefix that `dead` replaces */
 	struct slice dead;
+	/* The key of its result, which a dead letter keeps; or empty. */
+	struct slice result;
 };
 
 #define JOB_BACKOFF_FIRST_MS 1000u
@@ -62,9 +65,9 @@ enum job_match {
 enum job_match job_find(struct txn *t, struct slice name,
 			const struct job_state *s, struct item *job);
 
-/* Whether a take may name this limit and dead-letter prefix. KV_EUSAGE,
+/* Whether a take may name this limit and these prefixes. KV_EUSAGE,
  * KV_ETOOBIG, KV_EPERM. */
-int job_check_limit(const struct request *take);
+int job_check_take(const struct request *take);
 
 static inline bool job_is_spent(const struct job_state *s)
 {
@@ -72,16 +75,34 @@ static inline bool job_is_spent(const struct job_state *s)
 }
 
 /* Moves the job below its dead-letter prefix, where its state has only the last
- * failure. No key is overwritten: *moved is the new one. */
+ * failure and the result's key. No key is overwritten: *moved is the new one.
+ */
 int job_move(struct txn *t, struct slice name, const struct job_state *s,
 	     const struct item *job, struct slice *moved);
+
+/* Sets s->result for a job that this take hands out. KV_ETOOBIG. */
+int job_name_result(struct txn *t, const struct request *take,
+		    struct slice name, struct job_state *s);
+
+/* For a job that leaves its queue in this transaction: stores its result, if
+ * the state names one. That is the request's, or else has what is known here.
+ * `lock` is that of the attempt, or empty. KV_EPERM. */
+struct lock_facts;
+int job_store_result(struct txn *t, const struct request *req,
+		     const struct job_state *s, const struct item *job,
+		     const struct lock_facts *lock);
+
+/* Deletes the job, and the state of its running attempt. Counts it if there was
+ * either. This one does check the rights. */
+int job_cancel(struct txn *t, struct slice name, uint64_t *cancelled);
 
 /* ---- listing: job_list.c ---- */
 
 /* The most names in one reply. */
 #define JOB_LIST_PAGE 1000u
 
-/* OP_LOCKS with JOB_LIST or JOB_NAMES. kv-protocol(7) describes the values. */
+/* OP_LOCKS with JOB_LIST, JOB_NAMES or JOB_RESULTS. kv-protocol(7) describes
+ * the values. */
 int job_list(struct txn *t, const struct request *req, struct reply *reply);
 
 #endif

@@ -136,6 +136,16 @@ static size_t examine(struct txn *t, struct slice name, struct item *item)
 	return job.value.len;
 }
 
+/* Damaged state names no result. */
+static struct slice result_key(struct txn *t, struct slice name)
+{
+	struct job_state s;
+
+	if (!job_state_read(t, name, &s) && t->failed == KV_EDAMAGED)
+		t->failed = 0;
+	return s.result.len != 0 ? s.result : slice_str("");
+}
+
 static int by_name(const void *a, const void *b)
 {
 	return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
@@ -176,6 +186,10 @@ int job_list(struct txn *t, const struct request *req, struct reply *reply)
 		items[n] = (struct item){.key = names.list[i], .found = true};
 		if (full)
 			read += examine(t, names.list[i], &items[n]);
+		if (req->job.action == JOB_RESULTS) {
+			items[n].value = result_key(t, names.list[i]);
+			read += items[n].value.len;
+		}
 		n++;
 	}
 	reply->items = items;

@@ -252,19 +252,38 @@ int op_lock(struct txn *t, const struct request *req, struct reply *reply)
 
 /* The job that was locked under this name is done. If somebody has set its key
  * again meanwhile, that is another one, and so may a damaged one be. */
-static int delete_done(struct txn *t, const struct request *req)
+static int delete_done(struct txn *t, const struct request *req,
+		       const struct lock_facts *lock)
 {
 	const struct change *c = req->changes;
-	struct item item;
+	struct job_state s;
+	struct item job;
 	int r = 0;
 
 	t->own = false;
-	if (txn_get_any(t, c->key, &item) && !item_is_collection(&item) &&
-	    item.version == c->if_version)
-		r = txn_delete(t, c->key);
+	if (txn_get_any(t, c->key, &job) && !item_is_collection(&job) &&
+	    job.version == c->if_version) {
+		job.key = c->key;
+		if (get_state(t, req, c->key, &s) && s.version == job.version)
+			r = job_store_result(t, req, &s, &job, lock);
+		if (r == 0 && t->failed == 0)
+			r = txn_delete(t, c->key);
+	}
 	(void)pass_damage(t, req->job.lenient);
 	t->own = true;
 	return r != 0 ? r : t->failed;
+}
+
+/* Makes the job a dead letter, and stores its result. */
+static int give_up(struct txn *t, const struct request *req,
+		   const struct job_state *s, const struct item *job,
+		   const struct lock_facts *lock, struct job_outcome *out)
+{
+	int r;
+
+	out->moved = true;
+	r = job_store_result(t, req, s, job, lock);
+	return r != 0 ? r : job_move(t, job->key, s, job, &out->dead);
 }
 
 /* Records in the job's state that its lock is released. A failure sets the
@@ -278,11 +297,13 @@ static int end_attempt(struct txn *t, const struct request *req,
 	struct job_state s;
 	struct item job;
 
-	if (!get_state(t, req, name, &s))
+	if (!get_state(t, req, name, &s) && req->job.end != JOB_EXITED)
 		return t->failed;
 	match = job_find(t, name, &s, &job);
+	out->is_gone = match == JOB_DELETED && req->job.end == JOB_EXITED;
 	if (match == JOB_DELETED || match == JOB_REPLACED || s.attempts == 0) {
-		if (s.running) /* what failed is not in the queue any more */
+		/* What failed is not in the queue any more. */
+		if (s.running || out->is_gone)
 			out->wait_ms = 0;
 		return job_state_delete(t, name);
 	}
@@ -302,8 +323,9 @@ static int end_attempt(struct txn *t, const struct request *req,
 	if (job_is_spent(&s) && match == JOB_SAME && !req->job.stays) {
 		int r;
 
-		*out = (struct job_outcome){.moved = true};
-		r = job_move(t, name, &s, &job, &out->dead);
+		*out = (struct job_outcome){0};
+		job.key = name;
+		r = give_up(t, req, &s, &job, &lock, out);
 		reply->made = out->dead;
 		return r;
 	}
@@ -351,14 +373,15 @@ static int purge(struct txn *t, const struct request *req, struct slice key,
 static int release(struct txn *t, const struct request *req, struct slice key,
 		   const struct item *lock, struct reply *reply)
 {
+	struct lock_facts facts = lock_read(lock->value);
 	int r = 0;
 
 	reply->count = 1;
 	reply->job.wait_ms = req->ttl_ms;
 	if (req->changes[0].condition == KV_IF_VERSION && req->ttl_ms == 0)
-		r = delete_done(t, req);
+		r = delete_done(t, req, &facts);
 	if (r == 0)
-		r = end_attempt(t, req, lock_read(lock->value), reply);
+		r = end_attempt(t, req, facts, reply);
 	if (r != 0)
 		return r;
 	return reply->job.wait_ms != 0 ? write_lock(t, key, slice_of(NULL, 0),
@@ -409,7 +432,7 @@ int op_unlock(struct txn *t, const struct request *req, struct reply *reply)
 	/* The report is late, but nobody is running that job again. */
 	if (!found || (done && req->ttl_ms == 0 && c->value.len != 0 &&
 		       lock_read(item.value).holder.len == 0))
-		return done ? delete_done(t, req) : 0;
+		return done ? delete_done(t, req, &(struct lock_facts){0}) : 0;
 	if ((c->value.len != 0 &&
 	     !slice_eq(lock_read(item.value).holder, c->value)) ||
 	    (req->token != 0 && req->token != item.version))
@@ -659,6 +682,7 @@ static int begin_attempt(struct txn *t, const struct request *req,
 {
 	const struct item *job = reply->items;
 	struct job_state s;
+	int r;
 
 	if (!get_state(t, req, c->job, &s) || s.version != job->version)
 		s = (struct job_state){.version = job->version};
@@ -669,6 +693,9 @@ static int begin_attempt(struct txn *t, const struct request *req,
 	s.tries = req->job.tries;
 	s.dead = req->job.dead;
 	s.queue_len = (uint32_t)req->range.prefix.len;
+	r = job_name_result(t, req, c->job, &s);
+	if (r != 0)
+		return r;
 	if (c->token != 0 || !job_is_spent(&s)) {
 		s.running = true;
 		s.attempts += s.attempts != UINT32_MAX;
@@ -681,8 +708,7 @@ static int begin_attempt(struct txn *t, const struct request *req,
 		return write_lock(t, c->lock, slice_of(NULL, 0),
 				  reply->job.wait_ms);
 	}
-	reply->job.moved = true;
-	return job_move(t, c->job, &s, job, &reply->job.dead);
+	return give_up(t, req, &s, job, &(struct lock_facts){0}, &reply->job);
 }
 
 int op_take(struct txn *t, const struct request *req, struct reply *reply)
@@ -699,7 +725,7 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 
 	t->rights = NULL;
 	if (r == 0)
-		r = job_check_limit(req);
+		r = job_check_take(req);
 	if (r == 0)
 		r = txn_scan(t, &req->range, slice_of(NULL, 0), choose, &c);
 	if (r != 0 || t->failed != 0)

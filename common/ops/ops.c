@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "ops/floor.h"
+#include "ops/job.h"
 #include "ops/parts.h"
 #include "txn/pace.h"
 #include "txn/strings.h"
@@ -215,7 +216,8 @@ static int del(struct txn *t, const struct request *req, struct reply *reply)
 	r = req->nchanges == 1 ? check_only(t, req) : 0;
 	write_set_expect(&t->writes, req->nchanges);
 	for (size_t i = 0; i < req->nchanges && r == 0; i++)
-		r = op_delete(t, req->changes[i].key, &reply->count);
+		r = (req->cancels ? job_cancel : op_delete)(
+			t, req->changes[i].key, &reply->count);
 	return r;
 }
 

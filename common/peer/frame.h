@@ -23,7 +23,8 @@
  *		(coord/primary/primary_founding.c)
  *	10	forwarded RESP commands have receipts (proto/resp/receipt.h)
  *	11	FRAME_HEALTH has a state, and a forwarded error its cause; a
- *		leader sends FRAME_SURVIVOR to learners; FRAME_CRAMPED
+ *		leader sends FRAME_SURVIVOR to learners; FRAME_CRAMPED; a job's
+ *		state may name a result
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -34,6 +35,7 @@
 #define PROTOCOL_HIGHEST 11u
 #define PROTOCOL_SURVIVOR 11u
 #define PROTOCOL_CRAMPED 11u
+#define PROTOCOL_RESULTS 11u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

@@ -63,7 +63,7 @@ int capability_check_request(const struct capabilities *c,
 {
 	int r = req->lock.len != 0 ? capability_check(c, CAN_FENCE) : 0;
 
-	if (r == 0 && request_is_delayed(req))
+	if (r == 0 && (request_is_delayed(req) || req->cancels))
 		r = capability_check(c, CAN_QUEUE);
 	if (r == 0)
 		r = check_op(c, req);

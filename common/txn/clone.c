@@ -67,8 +67,12 @@ static void copy_slices(struct copier *c, struct clone *clone)
 	}
 	if (req->op == OP_SCAN)
 		copy_bytes(c, &req->separators);
-	if (req->op == OP_TAKE)
+	if (req->op == OP_TAKE) {
 		copy_bytes(c, &req->job.dead);
+		copy_bytes(c, &req->job.results);
+	}
+	if (req->op == OP_UNLOCK)
+		copy_bytes(c, &req->job.result);
 	if (req->op == OP_CLUSTER) {
 		copy_bytes(c, &req->order.node);
 		copy_bytes(c, &req->order.address);

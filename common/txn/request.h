@@ -273,24 +273,35 @@ enum job_end {
 	JOB_DIED,     /* its worker died, or its lease expired */
 };
 
-/* Variants of the lock operations. The protocol has JOB_LIST and JOB_END_HOLD.
- */
+/* Variants of the lock operations. The protocol has JOB_LIST, JOB_RESULTS and
+ * JOB_END_HOLD. */
 enum job_action {
 	JOB_PLAIN,
-	JOB_LIST,  /* OP_LOCKS: locks and jobs, with their states */
-	JOB_NAMES, /* OP_LOCKS: the names of the jobs that have state */
-	JOB_PEEK,  /* OP_TAKE: pass locked jobs, and take none */
-	JOB_PURGE, /* OP_UNLOCK: only delete the job's state if it is stale */
+	JOB_LIST,    /* OP_LOCKS: locks and jobs, with their states */
+	JOB_NAMES,   /* OP_LOCKS: the names of the jobs that have state */
+	JOB_RESULTS, /* OP_LOCKS: those, each with the key of its result */
+	JOB_PEEK,    /* OP_TAKE: pass locked jobs, and take none */
+	JOB_PURGE,   /* OP_UNLOCK: only delete the job's state if it is stale */
 	JOB_END_HOLD, /* OP_UNLOCK: only if the lock is a hold */
 };
 
 #define JOB_TRIES_MAX 1000000000u
+
+/* The store has to recognise a job's state that names a result, which needs
+ * format 5. It has this bit in the 32-bit field at JOB_QUEUE_LEN_AT. */
+#define JOB_KEY_PREFIX KEY_SYSTEM_PREFIX "job:"
+#define JOB_QUEUE_LEN_AT 20u
+#define JOB_HAS_RESULT 0x80000000u
 
 /* See ops/job.h. */
 struct job_options {
 	struct slice dead; /* take: where a job goes */
 	uint32_t tries;	   /* after this many failures; 0: never */
 	enum job_action action;
+	struct slice
+		results; /* take: the prefix of the job's result; or empty */
+	struct slice
+		result;	  /* unlock: its value, if the job leaves the queue */
 	enum job_end end; /* unlock */
 	uint8_t status;
 	bool nested; /* every key with the prefix is a job; see txn/name.h */
@@ -308,7 +319,7 @@ struct job_outcome {
 	uint64_t wall_ms; /* when jobs were restored */
 	uint32_t attempts;
 	bool has_state;
-	bool is_gone;	    /* a purge: there was no job to read */
+	bool is_gone;	    /* a purge or a failure: the job has been deleted */
 	bool wants_renewal; /* a take: to confirm that the job has arrived */
 	bool moved; /* to its dead-letter key; with an error: that was tried */
 	struct slice dead; /* that key; only until the next request */
@@ -380,6 +391,8 @@ struct request {
 	/* Of OP_BULK_SET and OP_DELETE: it is enough that the keys of each tag
 	 * change at once. Only a store in Ceph makes use of that. */
 	bool per_tag;
+	/* Of OP_DELETE: the keys are jobs, and their workers are to stop. */
+	bool cancels;
 
 	/* The answer may come from a node that lags behind: of reads. */
 	bool stale_ok;

@@ -303,7 +303,7 @@ static void the_bytes_of_layout_2_do_not_change(void)
 		&(struct entry){.kind = ENTRY_SYSTEM, .system.stamp = 1});
 	buf_append_slice(&out, pairs_at(&call.expect, 0).value);
 	buf_append_slice(&out, pairs_at(&call.expect, 1).value);
-	CHECK(LAYOUT_FORMAT == 2);
+	CHECK(LAYOUT_FORMAT_LOG == 2);
 	CHECK(XXH3_64bits(out.data, out.len) == 0x3d633b196a114ca);
 	ceph_call_release(&call);
 	buf_release(&out);

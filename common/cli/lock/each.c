@@ -8,9 +8,11 @@
  */
 #include "cli/program.h"
 
+#include "base/clock.h"
 #include "cli/lock/parts.h"
 #include "client/open.h"
 #include "ops/job.h"
+#include "ops/job_result.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -96,34 +98,103 @@ static struct slice job_text(const struct each *each)
 	return job;
 }
 
-/* Returns its status. A job that cannot be passed to the command has failed. */
-static int run_job(const struct each *each, kv *db, const struct guard *guard,
-		   struct command *command)
+/* For the report. `why` stands for the messages of a command that never ran. */
+static int write_result(const struct each *each, const struct command *command,
+			int status, uint64_t started_ms, const char *why)
 {
-	char **argv = command->argv;
-	struct buf memory = {0};
-	int status = STATUS_CANNOT, r = run_set_environment(each->lock);
+	struct client_queue *q = each->lock->queue;
+	struct job_result result = {
+		.key = each->lock->name,
+		.job = slice_of(q->value.data, q->value.len - 1),
+		.status = (unsigned)status,
+		.attempts = q->tries + 1,
+		.started_ms = started_ms,
+		.elapsed_ms = command->elapsed_ms,
+		.holder = each->lock->holder,
+		.output[1] = slice_str(why),
+	};
 
+	for (int i = 0; i < 2 && capture_is_done(command->capture); i++)
+		result.output[i] = capture_kept(
+			command->capture, STDOUT_FILENO + i, &result.truncated);
+	buf_clear(&q->result);
+	job_result_write(&q->result, &result);
+	return buf_failed(&q->result) ? err_no_memory("the job's result") : 0;
+}
+
+/* A job that cannot be passed to the command has failed. An error ends the
+ * worker, and is not the job's. */
+static int run_job(const struct each *each, kv *db, const struct guard *guard,
+		   struct command *command, int *status)
+{
+	uint64_t started_ms = clock_wall_ms();
+	char **argv = command->argv;
+	struct err_saved why = {0};
+	struct buf memory = {0};
+	int r = run_set_environment(each->lock);
+
+	*status = STATUS_CANNOT;
+	command->elapsed_ms = 0;
+	command->end = END_ITS_OWN;
 	if (r == 0 && each->as_argument)
 		r = arguments_fill(each, job_text(each), &memory,
 				   &command->argv);
-	if (r == 0)
-		status = run_command(command, db, each->where, each->lock,
-				     guard);
-	else
+	if (r == 0) {
+		*status = run_command(command, db, each->where, each->lock,
+				      guard);
+	} else {
+		err_save(&why);
 		program_complain();
+	}
 	command->argv = argv;
 	buf_release(&memory);
-	return status;
+	return each->lock->queue->results.len != 0
+		       ? write_result(each, command, *status, started_ms,
+				      why.text)
+		       : 0;
+}
+
+/* No job can succeed once the reader of the output has exited. */
+static int check_output(struct command *command, int *status)
+{
+	struct out out = {.fd = STDOUT_FILENO, .name = "the output"};
+	bool broken = false;
+	int r = command->capture != NULL && capture_is_done(command->capture)
+			? capture_result(command->capture, &broken)
+			: 0;
+
+	if (!broken && (*status != 128 + SIGPIPE || out_is_read(&out)))
+		return r;
+	*status = 128 + SIGPIPE;
+	if (command->asked == 0)
+		command->asked = SIGPIPE;
+	return 0;
+}
+
+/* "job 'KEY' (VALUE)" and the news, outside the output of a group. */
+static void announce(const struct each *each, const char *news)
+{
+	char key[KEY_TEXT_MAX], text[KEY_TEXT_MAX],
+		value[KEY_TEXT_MAX + 8] = "";
+
+	if (each->as_argument || each->is_watched)
+		snprintf(value, sizeof(value), " (%s)",
+			 key_text(job_text(each), text));
+	printing_lock(&each->tally->printing);
+	fprintf(stderr, "%s: job '%s'%s %s\n", program_invocation_short_name,
+		key_text(each->lock->name, key), value, news);
+	pthread_mutex_unlock(&each->tally->printing);
 }
 
 /* It asks for no next job yet, whose lease could expire while stderr blocks. */
-static int put_off(const struct each *each, kv *db, int status)
+static int put_off(const struct each *each, kv *db,
+		   const struct command *command, int status)
 {
-	uint64_t attempt = each->lock->queue->tries + 1;
+	const struct client_queue *q = each->lock->queue;
+	uint64_t attempt = q->tries + 1;
 	uint64_t pause_ms = job_backoff_ms(each->lock->holder, attempt);
-	char job[KEY_TEXT_MAX], key[KEY_TEXT_MAX], next[KEY_TEXT_MAX + 64] = "";
-	char value[KEY_TEXT_MAX + 8] = "";
+	char key[KEY_TEXT_MAX], next[KEY_TEXT_MAX + 64] = "",
+						    news[sizeof(next) + 64];
 	bool gives_up = each->gives_up_on[(uint8_t)status];
 	struct slice dead = {0};
 	int r = lock_fail_job(db, each->lock, (uint8_t)status, gives_up,
@@ -131,47 +202,72 @@ static int put_off(const struct each *each, kv *db, int status)
 
 	each->tally->failures++;
 	each->tally->given_up += dead.len != 0;
-	if (each->as_argument || each->is_watched)
-		snprintf(value, sizeof(value), " (%s)",
-			 key_text(job_text(each), key));
+	if (each->halts && (each->has_tries ? dead.len != 0 : !q->is_gone))
+		each->tally->halted = each->tally->draining = true;
 	if (dead.len != 0)
 		snprintf(next, sizeof(next),
 			 ": moved to '%s' after attempt %" PRIu64,
 			 key_text(dead, key), attempt);
+	else if (q->is_gone)
+		snprintf(next, sizeof(next), ": it is no longer in the queue");
+	else if (r == 0 && each->tally->halted)
+		snprintf(next, sizeof(next), ": it stays in the queue");
 	else if (r == 0)
 		snprintf(next, sizeof(next), ": retrying in %.11g s",
 			 (double)pause_ms / 1000);
-	fprintf(stderr, "%s: job '%s'%s failed with status %d%s\n",
-		program_invocation_short_name, key_text(each->lock->name, job),
-		value, status, next);
+	snprintf(news, sizeof(news), "%s with status %d%s",
+		 command->end == END_TIME_LIMIT ? "ran out of time and failed"
+						: "failed",
+		 status, next);
+	announce(each, news);
 	return r;
 }
 
 /* Tells the server how the job has ended. One that was stopped has not failed:
- * it is free again as soon as kv-lock has left the queue. */
+ * it is free again as soon as kv-lock has left the queue. One that was
+ * cancelled has no key to delete. */
 static int report(const struct each *each, kv *db, struct command *command,
-		  int status)
+		  int *status)
 {
 	bool stopped = command->asked != 0;
 	bool goes_on = !stopped && !each->tally->draining;
+	bool cancelled = command->end == END_CANCELLED;
 	char text[KEY_TEXT_MAX];
 	int r = 0;
 
-	if (status == 0)
-		r = lock_end_job(db, each->lock, goes_on);
+	if (*status == 0 || cancelled)
+		r = lock_end_job(db, each->lock, goes_on && !cancelled);
 	else if (!stopped)
-		r = put_off(each, db, status);
-	each->tally->done += r == 0 && status == 0;
+		r = put_off(each, db, command, *status);
+	each->tally->done += r == 0 && *status == 0 && !cancelled;
 	command->silent = r == KV_EUNREACHABLE;
-	if (r != 0 && status == 0)
+	if (cancelled) {
+		announce(each, "was cancelled");
+		*status = 0;
+	} else if (r != 0 && *status == 0) {
 		fprintf(stderr,
 			"%s: job '%s' succeeded, but may run again: its key "
 			"could not be deleted\n",
 			program_invocation_short_name,
 			key_text(each->lock->name, text));
-	if (r != 0)
-		program_complain();
+	}
 	return r;
+}
+
+/* The job's input, and pipes for its output if that is recorded or grouped. */
+static int open_streams(const struct each *each, struct command *command)
+{
+	bool records = each->lock->queue->results.len != 0;
+
+	command->capture = NULL;
+	command->input = open_value(each);
+	if (command->input < 0)
+		return KV_EIO;
+	if (!records && !each->groups)
+		return 0;
+	return capture_new(
+		&command->capture, each->groups ? CAPTURE_GROUP : CAPTURE_PASS,
+		records ? JOB_RESULT_TEXT_MAX : 0, &each->tally->printing);
 }
 
 /* One job. True: there is to be another, and *status is that of the command;
@@ -179,28 +275,27 @@ static int report(const struct each *each, kv *db, struct command *command,
 static bool work(const struct each *each, kv *db, const struct guard *guard,
 		 struct command *command, int *status)
 {
-	int r;
+	int r = open_streams(each, command);
 
-	command->input = open_value(each);
-	if (command->input < 0) {
+	if (r != 0) {
 		program_complain();
 		*status = STATUS_CANNOT;
 		return false;
 	}
-	*status = run_job(each, db, guard, command);
+	r = run_job(each, db, guard, command, status);
+	if (r == 0)
+		r = check_output(command, status);
+	capture_free(command->capture);
 	close(command->input);
 	if (command->lost)
 		return false;
 	guard_tell(guard, GUARD_LOCK);
 	if (command->never_ran)
 		return false; /* no other job would fare better */
-	/* Nor would one once the reader of the output has exited. */
-	if (*status == 128 + SIGPIPE && command->asked == 0 &&
-	    !out_is_read(
-		    &(struct out){.fd = STDOUT_FILENO, .name = "the output"}))
-		command->asked = SIGPIPE;
-	r = report(each, db, command, *status);
+	if (r == 0)
+		r = report(each, db, command, status);
 	if (r != 0) {
+		program_complain();
 		*status = err_exit_status(r);
 		return false;
 	}
@@ -255,19 +350,24 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 	     struct command *command)
 {
 	struct tally *tally = each->tally;
+	const struct client_queue *q = each->lock->queue;
 	sigset_t mask;
 	int status;
 
 	command->drain_signal = each->drain_signal;
+	command->limit_ms = each->limit_ms;
 	catch_drain(each);
 	pthread_sigmask(SIG_SETMASK, NULL, &mask);
 	/* A job that was asked for has its attempt counted, so it runs. */
-	while (!tally->draining || each->lock->queue->asked_ms != 0) {
+	while (!tally->draining || q->asked_ms != 0) {
 		int r = take(each, db);
 		bool goes_on;
 
 		if (r != 0)
 			return give_up(each, command, r);
+		tally->would_halt[each->number] =
+			each->halts &&
+			(!each->has_tries || q->tries + 1 >= q->limit);
 		tally->ran = tally->busy[each->number] = true;
 		goes_on = work(each, db, guard, command, &status);
 		tally->busy[each->number] = false;
@@ -285,7 +385,7 @@ int each_status(const struct each *each)
 {
 	const struct tally *tally = each->tally;
 
-	if (tally->given_up != 0)
+	if (tally->given_up != 0 || tally->halted)
 		return 1;
 	if (tally->draining)
 		return 0;

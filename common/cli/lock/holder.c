@@ -142,7 +142,7 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 		{"dead", 0, "PREFIX",
 		 "where jobs are moved when they are given up",
 		 .slice = &h->queue.dead, .take = take_dead,
-		 .commands = "work retry"},
+		 .commands = "add work retry"},
 		{0},
 	};
 
@@ -158,7 +158,9 @@ int holder_check_options(struct holder *h)
 	const struct client_queue *q = &h->queue;
 	const struct request take = {
 		.range.prefix = q->prefix,
-		.job = {.tries = q->limit, .dead = q->dead},
+		.job = {.tries = q->limit,
+			.dead = q->dead,
+			.results = q->results},
 	};
 
 	if (h->lock.ttl_ms < TTL_MIN_MS)
@@ -170,7 +172,7 @@ int holder_check_options(struct holder *h)
 		h->wait_ms = 0;
 	if (q->limit == 0 && q->dead.len != 0)
 		return err_set(KV_EUSAGE, "--dead requires --tries");
-	return job_check_limit(&take);
+	return job_check_take(&take);
 }
 
 /* ---- running ---- */
@@ -196,7 +198,7 @@ static int run_one(struct holder *h, kv *db, struct client_lock *lock,
 	if (!h->quiet && isatty(STDERR_FILENO))
 		lock->on_held = report_wait;
 	r = lock_take(db, lock, h->wait_ms, open_timeout_ms(&h->where));
-	if (r == 0)
+	if (r == 0 && h->use == NULL)
 		r = run_set_environment(lock);
 	if (r != 0) {
 		command->silent = r == KV_EUNREACHABLE;
@@ -204,7 +206,9 @@ static int run_one(struct holder *h, kv *db, struct client_lock *lock,
 	}
 	if (h->hold_ms != 0)
 		guard->board->hold_ms = lock_clock_ms() + h->hold_ms;
-	status = run_command(command, db, &h->where, lock, guard);
+	status = h->use != NULL
+			 ? h->use(h, db, guard, command)
+			 : run_command(command, db, &h->where, lock, guard);
 	if (command->never_ran)
 		guard->board->hold_ms = 0;
 	return status;
@@ -300,6 +304,7 @@ static int run(void *arg)
 	buf_release(&holder);
 	buf_release(&h->queue.key);
 	buf_release(&h->queue.value);
+	buf_release(&h->queue.result);
 	if (status == 128 + command.asked || (command.is_typed && status != 0))
 		terminal_die_of(command.asked);
 	return status;
@@ -320,6 +325,7 @@ static int run_queue(struct holder *h)
 	if (each_is_supervised(each))
 		return pool_run(each, run, h);
 	each->tally = &alone;
+	printing_init(&alone.printing);
 	status = run(h);
 	return status != 0 ? status : each_status(each);
 }

@@ -1,6 +1,6 @@
 /*
  * holder.h - runs a command under a lock, or for each job of a queue. It is the
- * work of kv-lock and kv-queue.
+ * work of kv-lock, kv-queue and kv-cache.
  */
 #ifndef CLI_LOCK_HOLDER_H
 #define CLI_LOCK_HOLDER_H
@@ -22,6 +22,10 @@ struct holder {
 	bool quiet; /* do not report that the lock is held */
 	bool no_wait;
 	bool keeps_env, foreground;
+	/* For a program that does more with the lock than run_command(), and
+	 * whose command is not told about it. Returns the exit status. */
+	int (*use)(struct holder *h, kv *db, const struct guard *guard,
+		   struct command *command);
 };
 
 void holder_init(struct holder *h, char **main_argv);

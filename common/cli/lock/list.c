@@ -279,6 +279,14 @@ static bool forget_dead_holder(kv *db, struct item *item, char facts[FACTS_MAX])
 	return slice_eq(state, slice_str("running"));
 }
 
+static bool is_add_lock(struct slice name)
+{
+	const struct slice end = slice_str(ADD_LOCK_SUFFIX);
+
+	return name.len > end.len &&
+	       slice_eq(slice_from(name, name.len - end.len), end);
+}
+
 static void print_job(struct job_listing *l, struct item job,
 		      const struct item *value)
 {
@@ -286,6 +294,8 @@ static void print_job(struct job_listing *l, struct item job,
 	char facts[FACTS_MAX];
 
 	if (l->flags & LIST_NAME && !name_covers(l->prefix, job.key))
+		return;
+	if (l->flags & LIST_QUEUE && is_add_lock(job.key))
 		return;
 	if (!forget_dead_holder(l->db, &job, facts))
 		return;

@@ -6,6 +6,7 @@
 #define CLI_LOCK_PARTS_H
 
 #include "base/err.h"
+#include "cli/lock/capture.h"
 #include "cli/progress.h"
 #include "cli/terminal.h"
 #include "client/lock.h"
@@ -52,15 +53,24 @@ void guard_until(const struct guard *guard, uint64_t when_ms);
 
 /* ---- run.c ---- */
 
-#define STATUS_LOST 75 /* the lock, while the command ran */
+#define STATUS_LOST 75	      /* the lock, while the command ran */
+#define STATUS_TIME_LIMIT 124 /* as in timeout(1) */
 
 struct command {
 	char **argv;
-	char **main_argv;  /* of this program */
-	int input;	   /* what it reads; -1: standard input */
-	int drain_signal;  /* is not forwarded; 0: none */
-	bool in_our_group; /* else it gets its own process group */
+	char **main_argv;	 /* of this program */
+	int input;		 /* what it reads; -1: standard input */
+	int drain_signal;	 /* is not forwarded; 0: none */
+	bool in_our_group;	 /* else it gets its own process group */
+	uint64_t limit_ms;	 /* it is ended after this time; 0: never */
+	struct capture *capture; /* of its output; or NULL */
 	/* How it ended: */
+	enum command_end {
+		END_ITS_OWN,
+		END_TIME_LIMIT,
+		END_CANCELLED, /* its job was */
+	} end;
+	uint64_t elapsed_ms;
 	bool never_ran;
 	bool lost; /* it was ended because the lock may be another's */
 	int asked; /* the last one handed on that is to end programs; or 0 */
@@ -76,7 +86,8 @@ int run_set_environment(const struct client_lock *lock);
 
 /* Runs the command while the lock is held, and renews it. Returns the exit
  * status for kv-lock. Signals are blocked from then on. After command.lost, a
- * renewal may still be using `db`. */
+ * renewal may still be using `db`. Its capture is done, unless the lock is
+ * lost, a signal has ended the wait for it, or the command never ran. */
 int run_command(struct command *command, kv *db, const struct kv_options *where,
 		const struct client_lock *lock, const struct guard *guard);
 
@@ -87,6 +98,7 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 /* What the workers of one kv-lock share. */
 struct tally {
 	_Atomic bool draining; /* no more jobs are to start */
+	_Atomic bool halted;   /* by --halt */
 	_Atomic bool ran;      /* a job has */
 	_Atomic int failed;    /* the status of the last one that failed */
 	_Atomic uint64_t done, failures, given_up;
@@ -94,7 +106,9 @@ struct tally {
 	_Atomic bool complained; /* about an error that each of them gets */
 	_Atomic bool told;	 /* `why` is set */
 	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
-	_Atomic bool busy[WORKERS_MAX]; /* by worker: it has a job */
+	_Atomic bool busy[WORKERS_MAX];	      /* by worker: it has a job */
+	_Atomic bool would_halt[WORKERS_MAX]; /* if that kills the worker */
+	pthread_mutex_t printing;	      /* for --group */
 };
 
 struct each {
@@ -104,6 +118,8 @@ struct each {
 	bool as_argument;	  /* --arg, -I or --embed */
 	bool embeds, as_input;	  /* --embed, --stdin */
 	bool shows_progress;
+	bool groups, halts, has_tries;	 /* --group, --halt, --tries */
+	uint64_t limit_ms;		 /* --time-limit; 0: none */
 	bool is_watched;		 /* its messages end up on a terminal */
 	bool gives_up_on[UINT8_MAX + 1]; /* by exit status */
 	uint64_t wait_ms;
@@ -120,7 +136,8 @@ struct each {
 static inline bool each_is_supervised(const struct each *each)
 {
 	return each->workers > 1 || each->shows_progress ||
-	       (each->has_drain && terminal_exists());
+	       ((each->has_drain || each->groups || each->limit_ms != 0) &&
+		terminal_exists());
 }
 
 /* Runs the command for one job after the other. Returns 0 if it has run out of
@@ -173,8 +190,14 @@ int lock_list_open(kv **db, const struct kv_options *where);
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
 
-/* LIST_NAME: only the keys that name_covers() accepts. */
-enum list_flag { LIST_JSON = 1, LIST_VALUES = 2, LIST_NAME = 4 };
+/* LIST_NAME: only the keys that name_covers() accepts. LIST_QUEUE: not the lock
+ * of "add --new". */
+enum list_flag {
+	LIST_JSON = 1,
+	LIST_VALUES = 2,
+	LIST_NAME = 4,
+	LIST_QUEUE = 8
+};
 
 /* Writes a JSON object for each such lock and job; or a line with its key,
  * state, attempts and last exit status. Errors as above. */

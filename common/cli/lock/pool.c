@@ -110,13 +110,18 @@ static void on_exit_of(struct pool *p, unsigned number, int status)
 	p->alive--;
 	if (WIFSIGNALED(status) && was_busy && !tally->draining &&
 	    !sigismember(&p->handled, WTERMSIG(status))) {
+		bool halts = tally->would_halt[number];
+
 		fprintf(stderr,
-			"%s: a worker was killed by signal %d during a job: "
-			"starting another\n",
-			program_invocation_short_name, WTERMSIG(status));
+			"%s: a worker was killed by signal %d during a job%s\n",
+			program_invocation_short_name, WTERMSIG(status),
+			halts ? "" : ": starting another");
 		tally->failed = code;
 		tally->failures++;
-		start(p, number);
+		if (halts)
+			drain(p, EXIT_FAILURE);
+		else
+			start(p, number);
 	} else if (code != 0 || tally->draining) {
 		drain(p, code);
 	}
@@ -145,6 +150,7 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 			   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (each->tally == MAP_FAILED)
 		return program_fail(err_sys(errno, "cannot start the workers"));
+	printing_init(&each->tally->printing);
 	(void)signal(SIGCHLD, SIG_DFL); /* SIG_IGN discards exit statuses */
 	run_signals(&p.handled);
 	sigaddset(&p.handled, each->drain_signal);

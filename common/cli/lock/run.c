@@ -39,6 +39,7 @@ struct renewal {
 	_Atomic uint64_t from_ms; /* when the last good renewal was sent */
 	_Atomic bool lost;	  /* another may have the lock */
 	_Atomic bool stopped;	  /* the command is */
+	_Atomic bool cancelled;	  /* its job is */
 	struct guard guard;
 	char names[];
 };
@@ -57,6 +58,9 @@ struct run {
 	bool renews;		/* it was tried to begin with that */
 	bool stopped;		/* the command is */
 	bool told, killed;	/* SIGTERM was sent, and SIGKILL */
+	bool is_reaped;		/* only its output is left to wait for */
+	uint64_t started_ms;
+	uint64_t kill_ms; /* after command.end was set */
 };
 
 /* ---- renewing ---- */
@@ -118,6 +122,11 @@ static bool renew_once(struct renewal *n, int *r)
 		*r = lock_keep(n->db, &n->lock);
 	if (*r == 0)
 		extend(n, n->lock.from_ms);
+	if (*r == 0 && n->lock.queue != NULL && !n->cancelled &&
+	    lock_job_is_cancelled(n->db, &n->lock)) {
+		n->cancelled = true;
+		kill(getpid(), SIGCHLD);
+	}
 	pthread_mutex_unlock(&n->mutex);
 	return wanted;
 }
@@ -187,17 +196,28 @@ static void begin_to_renew(struct run *run)
 
 /* ---- the command ---- */
 
+static void prepare(void *arg)
+{
+	const struct run *run = arg;
+
+	if (run->command->capture != NULL)
+		capture_forget_readers(run->command->capture);
+}
+
 /* In the new process. */
 static int become(void *arg)
 {
 	const struct run *run = arg;
+	const struct capture *capture = run->command->capture;
 	pid_t self = getpid();
 	int status;
 
 	/* From here on the guard knows whom to end. */
 	guard_tell(run->guard, self);
-	status = program_become(run->command->argv, run->command->input,
-				&run->mask);
+	status = capture != NULL && !capture_redirect(capture)
+			 ? STATUS_CANNOT
+			 : program_become(run->command->argv,
+					  run->command->input, &run->mask);
 	run->guard->board->error = errno;
 	return status;
 }
@@ -207,6 +227,7 @@ static int start(struct run *run)
 	struct reaper_command command = {
 		.name = run->command->argv[0],
 		.exec = become,
+		.prepare = prepare,
 		.arg = run,
 		.group = run->command->in_our_group ? REAPER_SHARED_GROUP
 						    : REAPER_OWN_GROUP,
@@ -214,8 +235,11 @@ static int start(struct run *run)
 		.deadline_ms = &run->guard->board->kill_ms,
 		.term_ms = &run->guard->board->term_ms,
 	};
+	int r = reaper_start(&run->reaper, &command);
 
-	return reaper_start(&run->reaper, &command);
+	if (r == 0 && run->command->capture != NULL)
+		capture_start(run->command->capture);
+	return r;
 }
 
 static enum reaper_event poll_command(struct run *run)
@@ -229,10 +253,11 @@ static enum reaper_event poll_command(struct run *run)
 		if (run->stopped && !run->command->in_our_group &&
 		    (WSTOPSIG(run->reaper.status) == SIGTTIN ||
 		     WSTOPSIG(run->reaper.status) == SIGTTOU))
-			program_log("", program_invocation_short_name,
-				    "the command has stopped: it cannot use "
-				    "the terminal with -P, --progress or "
-				    "--drain, or without /proc");
+			program_log(
+				"", program_invocation_short_name,
+				"the command has stopped: it cannot use "
+				"the terminal with -P, --progress, --drain, "
+				"--group or --time-limit, or without /proc");
 	}
 	return event;
 }
@@ -289,15 +314,47 @@ static uint64_t mind_time(struct run *run)
 		begin_to_renew(run);
 	if (now >= term && !run->told) {
 		report_loss(run, lost);
-		if (now < end)
+		if (now < end && !run->is_reaped)
 			reaper_terminate(&run->reaper);
 	}
 	if (now >= end && run->told) {
 		run->killed = true;
-		reaper_kill(&run->reaper);
+		if (!run->is_reaped)
+			reaper_kill(&run->reaper);
 		guard_until(run->guard, 0);
 	}
 	return run->killed ? now + 1000 : run->told ? end : term;
+}
+
+static void end_command(struct run *run, enum command_end end,
+			uint64_t grace_ms)
+{
+	run->command->end = end;
+	run->kill_ms = MIN(run->kill_ms, lock_clock_ms() + grace_ms);
+	reaper_terminate(&run->reaper);
+}
+
+/* Ends a command that is cancelled or has run out of time; returns when to look
+ * again. A cancellation takes a third of the lease to arrive, and is complete
+ * within the lease. */
+static uint64_t mind_limits(struct run *run)
+{
+	const struct command *command = run->command;
+	uint64_t limit_ms = command->limit_ms != 0
+				    ? run->started_ms + command->limit_ms
+				    : UINT64_MAX;
+
+	if (command->end != END_CANCELLED && run->renewal != NULL &&
+	    run->renewal->cancelled)
+		end_command(run, END_CANCELLED,
+			    MIN(REAPER_GRACE_MS, run->lock->ttl_ms / 2));
+	if (command->end == END_ITS_OWN && lock_clock_ms() >= limit_ms)
+		end_command(run, END_TIME_LIMIT, REAPER_GRACE_MS);
+	if (lock_clock_ms() >= run->kill_ms) {
+		reaper_kill(&run->reaper);
+		run->kill_ms = UINT64_MAX;
+	}
+	return command->end == END_ITS_OWN ? limit_ms : run->kill_ms;
 }
 
 /* Returns whether the signal asks the command to end. */
@@ -327,30 +384,59 @@ static void note_last_signals(struct command *command, const sigset_t *set)
 			(void)note_signal(command, &info);
 }
 
+/* Minds the lease until that time at most. True: a signal for the command has
+ * come. */
+static bool await_signal(struct run *run, const sigset_t *set,
+			 uint64_t until_ms, siginfo_t *info)
+{
+	uint64_t due = mind_time(run), next = MIN(due, until_ms),
+		 now = lock_clock_ms();
+	uint64_t left = MIN(next > now ? next - now : 0,
+			    run->is_local ? LOOK_MS : UINT64_MAX);
+	const struct timespec t = {
+		.tv_sec = (time_t)(left / 1000),
+		.tv_nsec = (long)(left % 1000) * 1000000,
+	};
+	int sig = sigtimedwait(set, info, &t);
+
+	extend_if_paused(run);
+	return sig > 0 && is_for_command(info);
+}
+
+/* A job is not done before its output is printed. */
+static void await_output(struct run *run, const sigset_t *set)
+{
+	siginfo_t info;
+
+	run->is_reaped = true;
+	guard_tell(run->guard, GUARD_LOCK);
+	capture_finish(run->command->capture);
+	while (!capture_is_done(run->command->capture) && !run->killed)
+		if (await_signal(run, set, UINT64_MAX, &info) &&
+		    note_signal(run->command, &info)) {
+			run->reaper.status = W_EXITCODE(0, info.si_signo);
+			return;
+		}
+}
+
 /* False, with err_text(): the command was not started. */
 static bool await(struct run *run, const sigset_t *set)
 {
 	enum reaper_event event;
+	siginfo_t info;
 
 	while ((event = poll_command(run)) == REAPER_IDLE) {
-		uint64_t next = mind_time(run), now = lock_clock_ms();
-		uint64_t left = MIN(next > now ? next - now : 0,
-				    run->is_local ? LOOK_MS : UINT64_MAX);
-		const struct timespec t = {
-			.tv_sec = (time_t)(left / 1000),
-			.tv_nsec = (long)(left % 1000) * 1000000,
-		};
-		siginfo_t info;
-		int sig = sigtimedwait(set, &info, &t);
-
-		extend_if_paused(run);
-		if (sig <= 0 || !is_for_command(&info))
+		if (!await_signal(run, set, mind_limits(run), &info))
 			continue;
 		reaper_pass_signal(&run->reaper, &info);
 		if (note_signal(run->command, &info) && run->stopped)
 			reaper_forward_signal(&run->reaper, SIGCONT);
 	}
+	run->command->elapsed_ms = lock_clock_ms() - run->started_ms;
 	note_last_signals(run->command, set);
+	if (run->command->capture != NULL && event == REAPER_DONE &&
+	    !run->reaper.killed)
+		await_output(run, set);
 	if ((run->reaper.expired || run->reaper.overdue) && !run->told)
 		report_loss(run, false);
 	if (!run->told && is_discarded(run))
@@ -365,6 +451,8 @@ static int status_of(const struct run *run)
 
 	if (run->told)
 		return STATUS_LOST;
+	if (run->command->end == END_TIME_LIMIT)
+		return STATUS_TIME_LIMIT;
 	return sig != 0 ? 128 + sig : WEXITSTATUS(run->reaper.status);
 }
 
@@ -411,6 +499,8 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 		.lock = lock,
 		.guard = guard,
 		.first_look_ms = lock_clock_ms() + LOOK_MS,
+		.started_ms = lock_clock_ms(),
+		.kill_ms = UINT64_MAX,
 	};
 	sigset_t set;
 	bool started;
@@ -421,6 +511,7 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 		sigdelset(&set, command->drain_signal);
 	pthread_sigmask(SIG_BLOCK, &set, &run.mask);
 	guard->board->error = 0;
+	command->end = END_ITS_OWN;
 	run.is_local = autostart_is_used() &&
 		       !autostart_met_cluster(open_named_dir(where));
 	set_deadlines(guard, lock->from_ms, lock->ttl_ms);

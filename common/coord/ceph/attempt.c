@@ -38,12 +38,14 @@ int attempt_refuse_tags(const struct request *req)
 	char text[KEY_TEXT_MAX];
 
 	if (req->op == OP_TAKE)
-		return err_set(KV_EUSAGE,
-			       "in Ceph mode, a queue must lie within one hash "
-			       "tag%s: use a prefix such as '{mail}:jobs:'",
-			       req->job.dead.len != 0
-				       ? ", with its dead-letter prefix"
-				       : "");
+		return err_set(
+			KV_EUSAGE,
+			"in Ceph mode, a queue must lie within one hash "
+			"tag%s%s: use a prefix such as '{mail}:jobs:'",
+			req->job.dead.len != 0 ? ", with its dead-letter prefix"
+					       : "",
+			req->job.results.len != 0 ? ", and so must its results"
+						  : "");
 	if (req->lock.len != 0)
 		return err_set(KV_EUSAGE,
 			       "in Ceph mode, a fenced write must stay within "

@@ -48,7 +48,8 @@ struct keeper {
 	struct publisher publisher;
 	pthread_t thread;
 	_Atomic uint64_t splits, sweeps, swept;
-	atomic_bool stops;
+	atomic_bool stops, wants_upgrade;
+	bool is_upgraded;
 
 	pthread_mutex_t lock; /* of the alerts */
 	pthread_cond_t wake;
@@ -512,6 +513,14 @@ static int sweep(struct keeper *k)
 	return r;
 }
 
+static void upgrade(struct keeper *k)
+{
+	int r = layout_upgrade(&k->layout, LAYOUT_FORMAT);
+
+	k->is_upgraded = r == 0;
+	complain(k, r);
+}
+
 static void *run(void *arg)
 {
 	struct keeper *k = arg;
@@ -521,6 +530,8 @@ static void *run(void *arg)
 
 		while (!k->stops && clock_monotonic_ms() < due) {
 			rest(k, due);
+			if (k->wants_upgrade && !k->is_upgraded)
+				upgrade(k);
 			take_alerts(k);
 		}
 		if (!k->stops)
@@ -595,6 +606,12 @@ uint64_t keeper_alert(struct keeper *k, uint64_t hash)
 	pthread_cond_signal(&k->wake);
 	pthread_mutex_unlock(&k->lock);
 	return ticket;
+}
+
+void keeper_upgrade(struct keeper *k)
+{
+	if (!atomic_exchange(&k->wants_upgrade, true))
+		(void)keeper_alert(k, 0); /* wakes it */
 }
 
 bool keeper_is_pending(struct keeper *k, uint64_t ticket)

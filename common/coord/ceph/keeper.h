@@ -44,6 +44,10 @@ uint64_t keeper_alert(struct keeper *k, uint64_t hash);
 /* Whether the keeper has not finished with that alert yet. */
 bool keeper_is_pending(struct keeper *k, uint64_t ticket);
 
+/* Raises the store to LAYOUT_FORMAT soon, so that no older front end starts.
+ * One that still runs only leaves such jobs alone: see ops/job.c. */
+void keeper_upgrade(struct keeper *k);
+
 struct keeper_stats keeper_stats(struct keeper *k);
 
 #endif

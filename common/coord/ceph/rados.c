@@ -93,6 +93,8 @@ static void rados_submit(struct coord *c, const struct request *req,
 	struct rados *r = (struct rados *)c;
 	int code = check(r, req);
 
+	if (code == 0 && req->op == OP_TAKE && req->job.results.len != 0)
+		keeper_upgrade(r->keeper);
 	if (code != 0)
 		request_refuse(req, fn, arg, code, "%s", err_text());
 	else if (req->op == OP_INFO)

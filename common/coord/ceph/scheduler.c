@@ -268,6 +268,8 @@ static int survey(struct job *job, const struct request *req)
 		note_prefix(&s, req->range.prefix);
 		if (req->job.dead.len != 0)
 			note_prefix(&s, req->job.dead);
+		if (req->job.results.len != 0)
+			note_prefix(&s, req->job.results);
 	} else if (req->has_range || reach == REACH_RANGE) {
 		note_prefix(&s, req->range.prefix);
 		for (size_t i = 0; i < req->nchanges; i++)

@@ -17,6 +17,7 @@
 #define PROTO_JSON_H
 
 #include "base/algo/json_grammar.h"
+#include "base/algo/json_string.h"
 #include "base/arena.h" /* of one parse; the next one empties it */
 #include "base/buf.h"
 #include "txn/request.h"
@@ -106,12 +107,6 @@ int json_dump_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
 /* Appends a group of a search as an object, with its sum unless that is NULL. A
  * number that is too long for the protocol becomes a string. */
 void json_sum_write(struct buf *out, const struct kv_sum *sum);
-
-/* Valid UTF-8 without NUL: fits "key" and "value". Empty is text. */
-bool json_is_text(struct slice s);
-
-/* Appends s quoted and escaped; s must be text. */
-void json_write_string(struct buf *out, struct slice s);
 
 void json_write_rest(struct buf *out, struct slice s);
 

@@ -137,6 +137,8 @@ static void write_push(struct buf *out, const struct request *req,
 
 static void write_delete(struct buf *out, const struct request *req)
 {
+	if (req->cancels)
+		LITERAL(out, ",\"cancel\":true");
 	if (req->has_range) {
 		write_member(out, "prefix", req->range.prefix);
 		return;
@@ -227,6 +229,12 @@ static void write_job(struct buf *out, const struct job_options *job)
 		buf_printf(out, ",\"tries\":%" PRIu32, job->tries);
 	if (job->dead.len != 0)
 		write_member(out, "dead", job->dead);
+	if (job->results.len != 0)
+		write_member(out, "results", job->results);
+	if (job->result.len != 0)
+		write_member(out, "result", job->result);
+	if (job->action == JOB_RESULTS)
+		LITERAL(out, ",\"results\":true");
 	if (job->nested)
 		LITERAL(out, ",\"nested\":true");
 	if (job->end == JOB_EXITED)

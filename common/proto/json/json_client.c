@@ -400,7 +400,12 @@ static int read_answer(struct answer *a)
 		r->count = found;
 		break;
 	case OP_UNLOCK:
-		code = json_field_bytes(&a->f, FIELD_DEAD, SIZE_MAX, &r->made);
+		found = true;
+		code = json_field_bool(&a->f, FIELD_FOUND, &found);
+		r->job.is_gone = !found;
+		if (code == 0)
+			code = json_field_bytes(&a->f, FIELD_DEAD, SIZE_MAX,
+						&r->made);
 		if (code == 0)
 			code = read_number(a, FIELD_DELETED);
 		break;

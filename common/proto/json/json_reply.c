@@ -162,6 +162,8 @@ static void write_deleted(struct buf *out, const struct reply *r)
 		buf_append_char(out, ',');
 		json_write_bytes(out, "dead", r->made);
 	}
+	if (r->op == OP_UNLOCK && r->job.is_gone)
+		LITERAL(out, ",\"found\":false");
 }
 
 static void write_change(struct buf *out, const struct reply *r,
@@ -263,8 +265,9 @@ static void write_error(struct buf *out, const struct reply *r)
 	LITERAL(out, "\"ok\":false,\"error\":\"");
 	buf_append_str(out, err_name(r->code));
 	LITERAL(out, "\",\"message\":");
-	json_write_message(out, r->message != NULL ? r->message
-						   : kv_strerror(r->code));
+	json_write_lossy(out,
+			 slice_str(r->message != NULL ? r->message
+						      : kv_strerror(r->code)));
 	if (r->op == OP_BULK_SET && r->code == KV_ECONDITION) {
 		LITERAL(out, ",\"item\":");
 		buf_append_u64(out, r->count);

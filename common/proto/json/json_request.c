@@ -326,6 +326,8 @@ static int read_delete(struct parse *p)
 	if (which != KEY && (p->f.have & FIELD_CONDITION))
 		return err_set(KV_EDATA, "'if' and 'if_version' require 'key', "
 					 "not 'keys' or 'prefix'");
+	if (which == PREFIX && json_field_given(&p->f, FIELD_CANCEL))
+		return err_set(KV_EDATA, "'cancel' requires 'key' or 'keys'");
 	if (which == PREFIX) {
 		req->has_range = true;
 		return json_field_bytes(&p->f, FIELD_PREFIX, KV_KEY_MAX,
@@ -341,7 +343,8 @@ static int read_delete(struct parse *p)
 	req->nkeys = 0;
 	if (code == 0 && which == KEY)
 		code = json_field_condition(&p->f, req->changes);
-	return code;
+	return code ? code
+		    : json_field_bool(&p->f, FIELD_CANCEL, &req->cancels);
 }
 
 /* The name of a lock, or how the keys of a queue begin. */
@@ -371,6 +374,12 @@ static int read_job(struct parse *p)
 	if (code == 0)
 		code = json_field_bytes(&p->f, FIELD_DEAD, KV_KEY_MAX,
 					&job->dead);
+	if (code == 0)
+		code = json_field_bytes(&p->f, FIELD_RESULTS, KV_KEY_MAX,
+					&job->results);
+	if (code == 0)
+		code = json_field_bytes(&p->f, FIELD_RESULT, KV_VALUE_MAX,
+					&job->result);
 	if (code == 0)
 		code = read_bounded(p, FIELD_STATUS, "status", 1, UINT8_MAX,
 				    &status);
@@ -503,10 +512,17 @@ static int read_ping(struct parse *p)
 
 static int read_locks(struct parse *p)
 {
-	bool jobs = false;
+	bool jobs = false, results = false;
 	int code = json_field_bool(&p->f, FIELD_JOBS, &jobs);
 
-	p->req->job.action = jobs ? JOB_LIST : JOB_PLAIN;
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_RESULTS, &results);
+	if (code == 0 && jobs && results)
+		code = err_set(KV_EDATA,
+			       "'jobs' and 'results' are mutually exclusive");
+	p->req->job.action = jobs      ? JOB_LIST
+			     : results ? JOB_RESULTS
+				       : JOB_PLAIN;
 	return code ? code : read_range(p);
 }
 
@@ -570,8 +586,10 @@ static const struct op_rule {
 	{OP("get"), KEY | STALE | COLLECTIONS, KEY, read_get, OP_GET, 0},
 	{OP("set"), SET | VALUE | VECTOR, KEY | VALUE, read_set, OP_SET, 0},
 	{OP("mget"), KEYS | STALE | COLLECTIONS, KEYS, read_keys, OP_MGET, 0},
-	{OP("delete"), KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE, 0,
-	 read_delete, OP_DELETE, 0},
+	{OP("delete"),
+	 KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE |
+		 FIELD_BIT(FIELD_CANCEL),
+	 0, read_delete, OP_DELETE, 0},
 	{OP("add"), SET | BY, KEY | BY, read_set, OP_ADD, 0},
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
 	{OP("push"),
@@ -608,16 +626,18 @@ static const struct op_rule {
 	 KEY | PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | TOKEN |
 		 FIELD_BIT(FIELD_IF_VERSION) | FIELD_BIT(FIELD_STATUS) |
 		 FIELD_BIT(FIELD_DIED) | FIELD_BIT(FIELD_HOLD) |
-		 FIELD_BIT(FIELD_TRIES) | FIELD_BIT(FIELD_NESTED),
+		 FIELD_BIT(FIELD_TRIES) | FIELD_BIT(FIELD_NESTED) |
+		 FIELD_BIT(FIELD_RESULT),
 	 VALUE, read_unlock, OP_UNLOCK, 0},
 	{OP("take"),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) |
 		 FIELD_BIT(FIELD_IF) | FIELD_BIT(FIELD_TRIES) |
-		 FIELD_BIT(FIELD_DEAD) | FIELD_BIT(FIELD_NESTED),
+		 FIELD_BIT(FIELD_DEAD) | FIELD_BIT(FIELD_NESTED) |
+		 FIELD_BIT(FIELD_RESULTS),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_TAKE, 0},
 	{OP("locks"),
 	 PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT) |
-		 FIELD_BIT(FIELD_JOBS) | STALE,
+		 FIELD_BIT(FIELD_JOBS) | FIELD_BIT(FIELD_RESULTS) | STALE,
 	 0, read_locks, OP_LOCKS, 0},
 	{OP("floor"), STALE, 0, NULL, OP_FLOOR, 0},
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,

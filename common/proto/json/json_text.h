@@ -5,6 +5,7 @@
 #define PROTO_JSON_TEXT_H
 
 #include "base/algo/json_grammar.h"
+#include "base/algo/json_string.h"
 #include "base/buf.h"
 #include "base/bytes.h"
 
@@ -13,9 +14,6 @@
 
 /* The beginning of s, fit to be shown: other than printable ASCII is '?'. */
 const char *json_shown(struct slice s, char room[JSON_SHOWN_MAX]);
-
-/* Appends s as a string; what is not text becomes U+FFFD. */
-void json_write_message(struct buf *out, const char *s);
 
 #define LITERAL(out, text) buf_append(out, text, sizeof(text) - 1)
 

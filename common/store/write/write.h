@@ -45,11 +45,21 @@ static inline bool stored_is_chunked(const struct stored_item *item)
 	return (item->flags & ITEM_TYPED) && head_is_chunked(item->value);
 }
 
+static inline bool stored_names_result(const struct stored_item *item)
+{
+	return key_is_system(item->key) &&
+	       slice_has_prefix(item->key, slice_str(JOB_KEY_PREFIX)) &&
+	       item->value.len >= JOB_QUEUE_LEN_AT + 4 &&
+	       get_le32(item->value.data + JOB_QUEUE_LEN_AT) & JOB_HAS_RESULT;
+}
+
 /* The lowest format whose readers understand the item. */
 static inline unsigned item_format(const struct stored_item *item)
 {
 	if (item->flags & ITEM_COMPRESSED || key_is_dictionary(item->key))
 		return FORMAT_4;
+	if (stored_names_result(item))
+		return FORMAT_5;
 	if (item->flags & ITEM_TYPED)
 		return head_has_groups(item->value) ||
 				       head_is_chunked(item->value)

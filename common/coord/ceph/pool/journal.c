@@ -148,7 +148,7 @@ static int create(struct ceph *ceph, uint64_t history, struct journal *j)
 static int mark_buckets(struct layout *l)
 {
 	struct bucket_queue all = {0};
-	int r = layout_upgrade(l);
+	int r = layout_upgrade(l, LAYOUT_FORMAT_LOG);
 
 	bucket_queue_add_all(&all, l);
 	if (r == 0)

@@ -360,14 +360,14 @@ int layout_open(struct layout *l, struct ceph *ceph, uint64_t buckets,
 	return l->is_new ? make_buckets(l, &root) : 0;
 }
 
-int layout_upgrade(struct layout *l)
+int layout_upgrade(struct layout *l, uint64_t format)
 {
 	struct entry root;
 	int r = get_head(l->ceph, &root_object, &root);
 
-	if (r != 0 || root.version >= LAYOUT_FORMAT)
+	if (r != 0 || root.version >= format)
 		return r;
-	root.version = LAYOUT_FORMAT;
+	root.version = format;
 	return put_head(l->ceph, &root_object, CEPH_UPDATE, &root);
 }
 

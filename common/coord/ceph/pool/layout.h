@@ -20,7 +20,8 @@
 #include "coord/ceph/pool/ceph.h"
 #include "ops/floor.h"
 
-#define LAYOUT_FORMAT 2u
+#define LAYOUT_FORMAT 3u /* a job's state may name a result */
+#define LAYOUT_FORMAT_LOG 2u
 #define LAYOUT_FORMAT_NO_LOG 1u /* release 0.2.0 can serve such a store */
 #define LAYOUT_ROOT "kv"
 #define LAYOUT_INLINE_MAX (64u << 10)
@@ -214,7 +215,7 @@ bool layout_is_stray(const struct layout *l, const struct bucket *b,
 
 /* Raises the store's format, so that older releases no longer start. It waits.
  */
-int layout_upgrade(struct layout *l);
+int layout_upgrade(struct layout *l, uint64_t format);
 
 /* A tag that is as large as it may be, with its own entry, is not too much. */
 static inline bool layout_is_overfull(const struct layout *l, uint64_t count)
