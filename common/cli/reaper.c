@@ -128,17 +128,9 @@ static pid_t fork_gated(const int gate[2])
  * The reaper leaves the caller's group, to survive a SIGKILL sent to it. Job
  * control depends on whether the command's group is orphaned, which must not
  * change: a new group needs its parent in the same session, and the caller's
- * group must not gain such a parent.
+ * group must not gain such a parent. These return 0 or an errno.
  */
-static bool arrange_groups(const struct tree *t)
-{
-	if (!has_own_group(t))
-		return setsid() >= 0;
-	return setpgid(0, 0) == 0 && setpgid(t->command, t->command) == 0;
-}
-
-/* 0 or an errno. */
-static int start_command(struct tree *t)
+static int start_in_callers_group(struct tree *t)
 {
 	int gate[2], error = 0;
 
@@ -147,13 +139,44 @@ static int start_command(struct tree *t)
 	t->command = fork_gated(gate);
 	if (t->command == 0)
 		_exit(t->how->exec(t->how->arg));
-	if (t->command < 0 || !arrange_groups(t))
+	if (t->command < 0 || setsid() < 0)
 		error = errno;
 	if (error != 0 && t->command > 0)
 		kill(t->command, SIGKILL);
 	close(gate[0]);
 	close(gate[1]);
 	return error;
+}
+
+static int exec_in_own_group(const struct tree *t, pid_t reaper)
+{
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != reaper || setpgid(0, 0) != 0)
+		return STATUS_CANNOT;
+	return t->how->exec(t->how->arg);
+}
+
+/* The reaper has nothing to do until the exec, so it lends its memory, as
+ * posix_spawn() does. That saves a tenth of the time of a short job. */
+static int start_in_own_group(struct tree *t)
+{
+	pid_t reaper = getpid(), pid;
+
+	if (setpgid(0, 0) != 0)
+		return errno;
+	/* NOLINTBEGIN(clang-analyzer-*fork) */
+	pid = vfork();
+	if (pid == 0)
+		_exit(exec_in_own_group(t, reaper));
+	/* NOLINTEND(clang-analyzer-*fork) */
+	t->command = pid;
+	return pid < 0 ? errno : 0;
+}
+
+static int start_command(struct tree *t)
+{
+	return has_own_group(t) ? start_in_own_group(t)
+				: start_in_callers_group(t);
 }
 
 /* ---- the reaper ---- */

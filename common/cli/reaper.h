@@ -40,7 +40,8 @@ enum reaper_group {
 struct reaper_command {
 	const char *name; /* for messages */
 	/* Executes the command in the new process, where all signals are
-	 * blocked. Returns an exit status if that fails. */
+	 * blocked. Returns an exit status if that fails. With REAPER_OWN_GROUP
+	 * it shares the reaper's memory until then. */
 	int (*exec)(void *arg);
 	/* Called before that in the caller's child, to close descriptors that
 	 * it must not hold. NULL: none. */
