@@ -98,7 +98,10 @@ static int run(struct cache *cache, kv *db, const struct guard *guard,
 	r = capture_result(cache->capture, &broken);
 	if (broken)
 		*status = 128 + SIGPIPE;
-	if (r != 0 || *status != 0 || command->asked != 0)
+	if (*status == 0 && command->asked != 0)
+		*status =
+			128 + command->asked; /* its output may be cut short */
+	if (r != 0 || *status != 0)
 		return broken ? 0 : r;
 	return is_too_long ? err_set(KV_ETOOBIG,
 				     "the output was not stored: the limit is "

@@ -2,9 +2,9 @@
  * reaper.c - see reaper.h.
  *
  * The caller cannot be the only subreaper: it may be killed, and it could not
- * tell the daemons of earlier commands from the orphans of this one. Each
- * command gets a new reaper, whose exit passes the daemons on to init. ECHILD
- * from waitpid() proves that no descendant is left.
+ * tell the daemons of earlier commands from the orphans of this one. A
+ * reaper's exit passes the daemons on to init, so it takes another command only
+ * if there are none. ECHILD from waitpid() proves that no descendant is left.
  *
  * The two communicate through shared memory. SIGCHLD wakes the caller. SIGCONT
  * wakes the reaper, for requests, timers and the caller's death alike, because
@@ -54,7 +54,7 @@ struct reaper_shared {
 	/* From the reaper: */
 	_Atomic int status; /* the latest, until the caller takes it */
 	_Atomic int error;  /* errno, if the command was not started */
-	_Atomic bool expired, overdue, suspended;
+	_Atomic bool expired, overdue, suspended, idle;
 };
 
 /* The state of the reaper process. */
@@ -67,6 +67,7 @@ struct tree {
 	timer_t timer;
 	uint64_t grace_end_ms; /* UINT64_MAX: the grace period has not begun */
 	bool stopped, exited;  /* the command; it was reaped */
+	bool has_children;
 	bool group_terminated, all_terminated; /* SIGTERM was sent */
 };
 
@@ -346,8 +347,49 @@ static void wake_at(const struct tree *t, uint64_t when_ms)
 }
 
 /* 0, or the errno that kept the command from starting. */
-static int supervise(struct tree *t)
+static int supervise_one(struct tree *t)
 {
+	int error;
+
+	wake_at(t, deadline_of(t));
+	error = getppid() == t->parent ? start_command(t) : ESRCH;
+	if (error != 0)
+		return error;
+	take_signals(t, false);
+	while ((t->has_children = reap(t)) &&
+	       (t->shared->goal != RELEASE || t->shared->expired)) {
+		wake_at(t, enforce(t));
+		take_signals(t, true);
+	}
+	if (t->how->clean_up != NULL)
+		t->how->clean_up(t->how->arg);
+	take_signals(t, false);
+	return 0;
+}
+
+/* Whether there is another command. Signals in between are for neither. */
+static bool await_next(struct tree *t)
+{
+	siginfo_t info;
+
+	if (t->how->await_next == NULL || t->has_children ||
+	    t->shared->goal != RUN)
+		return false;
+	t->shared->idle = true;
+	signal_caller(t, SIGCHLD);
+	if (!t->how->await_next(t->how->arg)) {
+		t->shared->error = ECANCELED; /* if one was sent */
+		return false;
+	}
+	for (int i = 0; i < NSIG && next_signal(&info, false) > 0; i++)
+		;
+	return true;
+}
+
+/* Results as above. */
+static int supervise(const struct tree *start)
+{
+	struct tree fresh = *start, t;
 	struct sigevent wake = {
 		.sigev_notify = SIGEV_SIGNAL,
 		.sigev_signo = SIGCONT,
@@ -357,21 +399,13 @@ static int supervise(struct tree *t)
 	prctl(PR_SET_NAME, "kv-reaper"); /* survives "killall -9 kv-lock" */
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
 	    prctl(PR_SET_PDEATHSIG, SIGCONT) != 0 ||
-	    timer_create(CLOCK_BOOTTIME, &wake, &t->timer) != 0)
+	    timer_create(CLOCK_BOOTTIME, &wake, &fresh.timer) != 0)
 		return errno;
-	wake_at(t, deadline_of(t));
-	error = getppid() == t->parent ? start_command(t) : ESRCH;
-	if (error != 0)
-		return error;
-	take_signals(t, false);
-	while (reap(t) && (t->shared->goal != RELEASE || t->shared->expired)) {
-		wake_at(t, enforce(t));
-		take_signals(t, true);
-	}
-	if (t->how->clean_up != NULL)
-		t->how->clean_up(t->how->arg);
-	take_signals(t, false);
-	return 0;
+	do {
+		t = fresh;
+		error = supervise_one(&t);
+	} while (error == 0 && await_next(&t));
+	return error;
 }
 
 /* ---- the keeper ---- */
@@ -494,6 +528,7 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 		.name = command->name,
 		.shared = tree.shared,
 		.spares_daemons = command->clean_up == NULL,
+		.may_stay = command->await_next != NULL,
 		.has_keeper = command->group == REAPER_SHARED_GROUP,
 	};
 	rp->shared->status = NO_STATUS;
@@ -511,6 +546,22 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 	r = err_sys(errno, "cannot run '%s'", rp->name);
 	release(rp);
 	return r;
+}
+
+void reaper_resume(struct reaper *rp)
+{
+	assert(rp->is_idle);
+	*rp->shared = (struct reaper_shared){.status = NO_STATUS};
+	rp->is_idle = false;
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+void reaper_dismiss(struct reaper *rp)
+{
+	kill(rp->pid, SIGKILL);
+	waitpid(rp->pid, NULL, 0);
+	rp->is_idle = false;
+	release(rp);
 }
 
 static void request(struct reaper *rp, enum goal goal)
@@ -602,11 +653,13 @@ static enum reaper_event finish(struct reaper *rp)
 enum reaper_event reaper_poll(struct reaper *rp)
 {
 	siginfo_t info = {0};
+	bool is_idle;
 	int status;
 
 	assert(rp->shared != NULL);
 	/* In this order, so that the reaper's last report is not missed. */
 	waitid(P_PID, (id_t)rp->pid, &info, WEXITED | WNOHANG | WNOWAIT);
+	is_idle = rp->shared->idle;
 	status = atomic_exchange(&rp->shared->status, NO_STATUS);
 	rp->overdue = rp->shared->overdue;
 	rp->suspended = rp->shared->suspended;
@@ -616,12 +669,17 @@ enum reaper_event reaper_poll(struct reaper *rp)
 		rp->killed = info.si_code != CLD_EXITED;
 		return finish(rp);
 	}
+	if (is_idle) {
+		rp->expired = rp->shared->expired;
+		rp->is_idle = true;
+		return REAPER_DONE;
+	}
 	if (status == NO_STATUS)
 		return REAPER_IDLE;
 	if (rp->spares_daemons && exited_normally(rp)) {
 		prctl(PR_SET_CHILD_SUBREAPER, 0); /* do not adopt its daemons */
 		request(rp, RELEASE);
-		return finish(rp);
+		return rp->may_stay ? REAPER_CHANGED : finish(rp);
 	}
 	if (is_final(status))
 		request(rp, TERMINATE);

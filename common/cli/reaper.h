@@ -46,6 +46,10 @@ struct reaper_command {
 	/* Called before that in the caller's child, to close descriptors that
 	 * it must not hold. NULL: none. */
 	void (*prepare)(void *arg);
+	/* With REAPER_OWN_GROUP, or NULL. A reaper whose command has ended by
+	 * itself and left no descendant stays, and calls this to wait for the
+	 * next one. False: there is none. See reaper_resume(). */
+	bool (*await_next)(void *arg);
 	void *arg;
 	enum reaper_group group;
 	char **caller_argv; /* of main(); for REAPER_SHARED_GROUP */
@@ -64,19 +68,20 @@ struct reaper {
 	pid_t pid; /* the caller's child */
 	struct reaper_shared *shared;
 	const char *name;
-	bool spares_daemons, has_keeper;
+	bool spares_daemons, has_keeper, may_stay;
 	/* Set by reaper_poll(): */
 	int status;	/* of the command, as from waitpid() */
 	bool expired;	/* the deadline passed */
 	bool overdue;	/* term_ms passed */
 	bool suspended; /* and the command was stopped then */
 	bool killed;	/* the reaper was killed; status says SIGKILL */
+	bool is_idle;	/* after REAPER_DONE: it is in await_next() */
 };
 
 enum reaper_event {
 	REAPER_IDLE,	/* wait for SIGCHLD */
 	REAPER_CHANGED, /* the command stopped, continued or exited */
-	/* After these two, all resources are released: */
+	/* After these two, all resources are released, unless it is idle: */
 	REAPER_DONE,
 	REAPER_FAILED, /* the command was not started: see err_text() */
 };
@@ -84,6 +89,11 @@ enum reaper_event {
 /* 0, or KV_E... with err_text(). */
 int reaper_start(struct reaper *rp, const struct reaper_command *command);
 enum reaper_event reaper_poll(struct reaper *rp);
+
+/* For an idle reaper, before its await_next() is made to return true. */
+void reaper_resume(struct reaper *rp);
+/* Ends a reaper that has no command. */
+void reaper_dismiss(struct reaper *rp);
 
 /* Records a signal that the caller received. SIGHUP, SIGINT, SIGQUIT and
  * SIGTERM interrupt the command, unless the caller ignores them (nohup). */

@@ -227,6 +227,24 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	assert_equal "$(kv-queue work --arg '{w}:' echo)" "$(seq 20)"
 }
 
+# shellcheck disable=SC2016 # for the shells that it starts
+@test "a batch has results, new jobs and cancellation within a hash tag" {
+	start_server
+	run -2 kv-queue work --results done: '{q}:' true
+	assert_output --partial 'and so must its results'
+	printf '%s\n' 0 3 | kv-queue add --lines --new '{q}:'
+	run -1 kv-queue work --arg --tries 1 --results 'done:{q}:' '{q}:' sh -c 'exit "$1"' sh
+	assert_equal "$(kv-get -j -p done: | jq -r '.value | fromjson | .status')" $'0\n3'
+	run -0 kv-queue add --new --results 'done:{q}:' '{q}:' 0
+	assert_output ''
+	kv-queue retry '{q}:'
+	assert_equal "$(kv-get -c -p done:)" 1
+	run -0 kv-queue work --lease 6 '{q}:' sh -c 'kv-queue cancel "{q}:" "$KV_KEY"; exec sleep 600'
+	assert_output --partial 'was cancelled'
+	kv-cache k echo stored
+	assert_equal "$(kv-cache k false)" stored
+}
+
 @test "kv-ls, kv-edit, kv-queue, kv-env and kv-stat work through a front end" {
 	start_server
 	seq 1000 1999 | sed 's/.*/{u}:&\tvalue/' | kv-set --bulk

@@ -101,6 +101,36 @@ add_older() {
 	done
 }
 
+@test "results are refused until the last node of 0.8.0 is upgraded" {
+	plan_cluster 3
+	start_node n1
+	for node in n2 n3; do start_older $node; done
+	await_cluster
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	kv-set q:a x
+	for leader in n2 n1; do
+		eventually kv-cluster transfer $leader
+		run ! kv-queue work -t 60 --results done: q: touch never
+		assert_output --partial results
+	done
+	[ ! -e never ]
+	for node in n2 n3; do
+		stop_node $node
+		start_node $node
+	done
+	eventually kv-queue work --results done: q: cat
+	assert_equal "$(kv-get -k)" done:a
+}
+
+@test "0.8.0 refuses a store that has had results" {
+	export KV_DIR=s
+	kv-set q:a x
+	kv-queue work --results done: q: cat
+	kv-serve --stop || true
+	flock s true
+	run -65 "$OLDER/build/kv-get" done:a
+}
+
 @test "a node of 0.8.0 is added to a mixed Raft cluster" {
 	bulk='' add_older
 }

@@ -11,7 +11,8 @@
  * Jobs are also delayed, fail, and lose their workers. Whichever node leads,
  * their attempts only grow, none is taken during its delay or backoff or after
  * LIMIT failures, and one that has left the queue unfinished is among the dead
- * letters, which are taken last.
+ * letters, which are taken last. A job has no result while it is in the queue,
+ * and then one, from the write that took it out.
  *
  * In a masterless cluster they only take, renew and release locks.
  */
@@ -29,8 +30,9 @@
 #define WORKERS 3u
 #define LOCKS 2u
 #define QUEUE "j"
-#define DEAD "i" /* as long as QUEUE */
-#define LIMIT 2u /* of failures */
+#define DEAD "i"    /* as long as QUEUE */
+#define RESULTS "h" /* likewise */
+#define LIMIT 2u    /* of failures */
 #define DELAY_MAX_MS 3000u
 /* Two clocks that count whole milliseconds. */
 #define ROUNDING_MS 2u
@@ -44,13 +46,18 @@
 /* So often the same is asked for, at most. */
 #define TRIES 5u
 
-enum worker_task { PUSH, TAKE, RENEW, WRITE, END, PUT_OFF, LEAVE, DIE };
+enum worker_task { PUSH, TAKE, RENEW, WRITE, LOOK, END, PUT_OFF, LEAVE, DIE };
 
 static const char *const tasks[] = {
-	[PUSH] = "push",   [TAKE] = "take",
-	[RENEW] = "renew", [WRITE] = "write under",
-	[END] = "end",	   [PUT_OFF] = "put off",
-	[LEAVE] = "leave", [DIE] = "report the death for",
+	[PUSH] = "push",
+	[TAKE] = "take",
+	[RENEW] = "renew",
+	[WRITE] = "write under",
+	[LOOK] = "read the result of",
+	[END] = "end",
+	[PUT_OFF] = "put off",
+	[LEAVE] = "leave",
+	[DIE] = "report the death for",
 };
 
 /* Somebody had the lock or job; or the job was pushed. */
@@ -82,6 +89,9 @@ struct worker {
 	bool may_have_more; /* than its job: a take may have run unanswered */
 	bool takes_dead;    /* the queue is empty: it takes dead letters */
 	uint64_t lasts_us;  /* the ttl by its clock, in true time */
+	bool looks;	    /* at the result of its job next */
+	uint64_t
+		left_in; /* the version of the write with which that job left */
 	bool had_lock, finished; /* once nothing new is begun */
 };
 
@@ -130,7 +140,7 @@ static void be_another(struct sim_run *run, struct worker *w)
 		 (unsigned)(w - run->load.locks->workers),
 		 (unsigned long long)++run->load.serial);
 	w->has = 0;
-	w->may_have_more = false;
+	w->may_have_more = w->looks = false;
 	w->ttl_ms = TTL_MIN_MS + sim_run_draw(run, TTL_MORE_MS);
 	w->lasts_us =
 		w->ttl_ms * (1000 - DRIFT + sim_run_draw(run, 2 * DRIFT + 1));
@@ -160,6 +170,8 @@ static enum worker_task choose(struct sim_run *run, struct worker *w)
 						DIE};
 	bool late = w->has != 0 && left_us(run, w) == 0;
 
+	if (w->looks)
+		return LOOK;
 	if (late && !run->masterless && sim_run_draw(run, 2) != 0)
 		return WRITE;
 	if (late || (w->has != 0 && sim_run_draw(run, 16) == 0))
@@ -200,7 +212,8 @@ static void fill_job(const struct worker *w, struct request *req)
 	req->changes->condition = KV_IF_PRESENT;
 	if (!w->takes_dead)
 		req->job = (struct job_options){.tries = LIMIT,
-						.dead = slice_str(DEAD)};
+						.dead = slice_str(DEAD),
+						.results = slice_str(RESULTS)};
 }
 
 static void fill(struct sim_run *run, const struct worker *w,
@@ -242,6 +255,7 @@ static void ask(struct sim_run *run, struct worker *w)
 	struct request req = {.changes = &c, .nchanges = 1};
 	unsigned node = sim_any_node(run);
 	char value[SIM_NAME_MAX];
+	struct slice key;
 
 	w->asked_us = sim_now_us(run->net);
 	w->wait_ms = sim_run_draw(run, w->ttl_ms / 3);
@@ -254,7 +268,13 @@ static void ask(struct sim_run *run, struct worker *w)
 		hold_of(run, w)->until_us = w->asked_us;
 	if (w->task == END)
 		hold_of(run, w)->ended = true;
-	fill(run, w, &req, value);
+	if (w->task == LOOK) {
+		snprintf(value, sizeof(value), RESULTS "%s", w->name + 1);
+		key = slice_str(value);
+		req = (struct request){.op = OP_GET, .keys = &key, .nkeys = 1};
+	} else {
+		fill(run, w, &req, value);
+	}
 	sim_log(run->net, "%s asks n%u: %s %s, token %llu", w->holder, node,
 		tasks[w->task], w->queues && w->has == 0 ? QUEUE : w->name,
 		(unsigned long long)req.token);
@@ -286,6 +306,30 @@ static void take(struct sim_run *run, struct worker *w)
 	w->version = op->version;
 	w->has = run->load.locks->nholds;
 	w->had_lock = run->load.locks->over;
+	w->looks = w->queues;
+}
+
+/* An unlock has taken the job out of the queue. */
+static void note_left(struct worker *w)
+{
+	w->looks = !w->takes_dead;
+	w->left_in = w->op->version;
+}
+
+static void judge_result(struct sim_run *run, const struct worker *w)
+{
+	const struct sim_op *op = w->op;
+	const char *fault = NULL;
+
+	if (w->has == 0 || hold_of(run, w)->dead)
+		fault = !op->found ? "has left the queue without a result"
+			: w->has == 0 && op->version != w->left_in
+				? "has a result from another write"
+				: NULL;
+	else if (op->found && left_us(run, w) != 0)
+		fault = "has a result while it is in the queue";
+	if (fault != NULL && !run->load.locks->lost_state)
+		sim_break(run->net, "the job '%s' %s", w->name, fault);
 }
 
 static void note_failure(struct sim_run *run, const struct worker *w,
@@ -320,12 +364,20 @@ static void succeed(struct sim_run *run, struct worker *w)
 	case WRITE:
 		hold_of(run, w)->written = op->version;
 		break;
+	case LOOK:
+		judge_result(run, w);
+		w->looks = false;
+		break;
 	case END:
 		hold_of(run, w)->deleted = op->count != 0;
+		if (op->count != 0)
+			note_left(w);
 		w->has = 0;
 		break;
 	case PUT_OFF:
 		note_failure(run, w, REST_MS);
+		if (op->key.len != 0)
+			note_left(w);
 		w->has = 0;
 		break;
 	case DIE:
@@ -354,7 +406,9 @@ static bool fail(struct sim_run *run, struct worker *w, int code)
 			  "expired",
 			  w->holder, w->name,
 			  (unsigned long long)left_us(run, w));
-	if (w->task == PUSH || w->task == RENEW || w->task == WRITE)
+	w->looks = false;
+	if (w->task == PUSH || w->task == RENEW || w->task == WRITE ||
+	    w->task == LOOK)
 		return false;
 	if (w->tries < TRIES && (passes || w->task == TAKE))
 		return true;

@@ -270,15 +270,9 @@ void capture_forget_readers(struct capture *c)
 		close_end(&c->streams[i].pipe[0]);
 }
 
-bool capture_redirect(const struct capture *c)
+int capture_writer(const struct capture *c, int fd)
 {
-	for (size_t i = 0; i < STREAMS; i++) {
-		const struct captured_stream *s = &c->streams[i];
-
-		if (s->pipe[1] >= 0 && dup2(s->pipe[1], s->out.fd) < 0)
-			return false;
-	}
-	return true;
+	return c->streams[fd - STDOUT_FILENO].pipe[1];
 }
 
 void capture_start(struct capture *c)

@@ -29,9 +29,11 @@ int capture_new(struct capture **out, enum capture_mode mode, size_t keep,
 		pthread_mutex_t *printing);
 void capture_free(struct capture *c); /* NULL is allowed */
 
-/* In the reaper, in the command's process (false, with errno), and in ours. */
+/* The pipe for the command's STDOUT_FILENO or STDERR_FILENO, or -1. */
+int capture_writer(const struct capture *c, int fd);
+
+/* Once the reaper has those pipes: in a new reaper, and in our process. */
 void capture_forget_readers(struct capture *c);
-bool capture_redirect(const struct capture *c);
 void capture_start(struct capture *c);
 
 /* The command has exited. */

@@ -27,6 +27,7 @@ enum phase { WORKING, WAITING, EXITING };
 
 static _Atomic enum phase phase;
 static struct tally *drained;
+static struct command *waiting;
 
 static void on_drain(int sig)
 {
@@ -46,6 +47,7 @@ static void enter_phase(enum phase next)
 
 static void before_wait(void)
 {
+	run_dismiss(waiting);
 	enter_phase(WAITING);
 	if (drained->draining)
 		_exit(EXIT_SUCCESS);
@@ -356,6 +358,7 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 
 	command->drain_signal = each->drain_signal;
 	command->limit_ms = each->limit_ms;
+	waiting = command;
 	catch_drain(each);
 	pthread_sigmask(SIG_SETMASK, NULL, &mask);
 	/* A job that was asked for has its attempt counted, so it runs. */

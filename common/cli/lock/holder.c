@@ -288,6 +288,7 @@ static int run(void *arg)
 	}
 	status = lock->queue != NULL ? each_run(&h->each, db, &guard, &command)
 				     : run_one(h, db, lock, &guard, &command);
+	run_dismiss(&command);
 	if (!command.lost) {
 		guard_tell(&guard, GUARD_LOCK);
 		/* What is not done here, the guard does. */

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "cli/lock/capture.h"
 #include "cli/progress.h"
+#include "cli/reaper.h"
 #include "cli/terminal.h"
 #include "client/lock.h"
 
@@ -56,6 +57,13 @@ void guard_until(const struct guard *guard, uint64_t when_ms);
 #define STATUS_LOST 75	      /* the lock, while the command ran */
 #define STATUS_TIME_LIMIT 124 /* as in timeout(1) */
 
+/* The reaper of a worker's last job, if it is idle. */
+struct spare_reaper {
+	struct reaper reaper;
+	int socket; /* see launch.h */
+	uint64_t until_ms;
+};
+
 struct command {
 	char **argv;
 	char **main_argv;	 /* of this program */
@@ -64,6 +72,7 @@ struct command {
 	bool in_our_group;	 /* else it gets its own process group */
 	uint64_t limit_ms;	 /* it is ended after this time; 0: never */
 	struct capture *capture; /* of its output; or NULL */
+	struct spare_reaper spare;
 	/* How it ended: */
 	enum command_end {
 		END_ITS_OWN,
@@ -90,6 +99,9 @@ int run_set_environment(const struct client_lock *lock);
  * lost, a signal has ended the wait for it, or the command never ran. */
 int run_command(struct command *command, kv *db, const struct kv_options *where,
 		const struct client_lock *lock, const struct guard *guard);
+
+/* Ends the spare reaper, when no job follows at once. */
+void run_dismiss(struct command *command);
 
 /* ---- each.c ---- */
 

@@ -12,6 +12,7 @@
 #include "cli/program.h"
 
 #include "base/thread.h"
+#include "cli/lock/launch.h"
 #include "cli/lock/parts.h"
 #include "cli/reaper.h"
 #include "cli/terminal.h"
@@ -24,11 +25,15 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <time.h>
 
 /* Between two looks at a plain directory. */
 #define LOOK_MS 100u
+/* A reaper takes jobs for this long. It holds copies of our connections, which
+ * must not stay open for much longer than ours. */
+#define REAPER_REUSE_MS 250u
 
 /* What the thread shares with the other, of which the last one frees it. */
 struct renewal {
@@ -52,6 +57,8 @@ struct run {
 	const struct guard *guard;
 	struct renewal *renewal; /* NULL: short commands need none */
 	struct reaper reaper;
+	struct launch launch;
+	int socket;		/* a new reaper's end of command.spare.socket */
 	sigset_t mask;		/* for the command */
 	uint64_t first_look_ms; /* at the directory, while the command runs */
 	bool is_local;		/* an on-demand server has granted the lock */
@@ -202,32 +209,74 @@ static void prepare(void *arg)
 
 	if (run->command->capture != NULL)
 		capture_forget_readers(run->command->capture);
+	if (run->socket >= 0)
+		close(run->command->spare.socket);
+}
+
+static bool await_next(void *arg)
+{
+	struct run *run = arg;
+
+	return launch_receive(run->socket, &run->launch);
 }
 
 /* In the new process. */
 static int become(void *arg)
 {
 	const struct run *run = arg;
-	const struct capture *capture = run->command->capture;
+	const int *fds = run->launch.fds;
 	pid_t self = getpid();
-	int status;
+	int status = STATUS_CANNOT;
 
 	/* From here on the guard knows whom to end. */
 	guard_tell(run->guard, self);
-	status = capture != NULL && !capture_redirect(capture)
-			 ? STATUS_CANNOT
-			 : program_become(run->command->argv,
-					  run->command->input, &run->mask);
+	if ((fds[1] < 0 || dup2(fds[1], STDOUT_FILENO) >= 0) &&
+	    (fds[2] < 0 || dup2(fds[2], STDERR_FILENO) >= 0))
+		status = program_become(run->launch.argv, fds[0], &run->mask);
 	run->guard->board->error = errno;
 	return status;
 }
 
-static int start(struct run *run)
+void run_dismiss(struct command *command)
 {
+	if (!command->spare.reaper.is_idle)
+		return;
+	reaper_dismiss(&command->spare.reaper);
+	close(command->spare.socket);
+}
+
+/* Gives the command to the reaper of the last one, if it can. */
+static bool resume(struct run *run)
+{
+	struct spare_reaper *spare = &run->command->spare;
+
+	if (run->started_ms >= spare->until_ms)
+		run_dismiss(run->command);
+	if (!spare->reaper.is_idle)
+		return false;
+	reaper_resume(&spare->reaper);
+	if (launch_send(spare->socket, &run->launch)) {
+		run->reaper = spare->reaper;
+		run->reaper.name = run->launch.argv[0];
+		return true;
+	}
+	reaper_dismiss(&spare->reaper);
+	close(spare->socket);
+	return false;
+}
+
+static int start_reaper(struct run *run)
+{
+	struct spare_reaper *spare = &run->command->spare;
+	int ends[2] = {-1, -1}, r;
+	bool stays = run->lock->queue != NULL && !run->command->in_our_group &&
+		     socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0,
+				ends) == 0;
 	struct reaper_command command = {
 		.name = run->command->argv[0],
 		.exec = become,
 		.prepare = prepare,
+		.await_next = stays ? await_next : NULL,
 		.arg = run,
 		.group = run->command->in_our_group ? REAPER_SHARED_GROUP
 						    : REAPER_OWN_GROUP,
@@ -235,10 +284,29 @@ static int start(struct run *run)
 		.deadline_ms = &run->guard->board->kill_ms,
 		.term_ms = &run->guard->board->term_ms,
 	};
-	int r = reaper_start(&run->reaper, &command);
 
-	if (r == 0 && run->command->capture != NULL)
-		capture_start(run->command->capture);
+	run->socket = ends[0];
+	spare->socket = ends[1];
+	spare->until_ms = run->started_ms + REAPER_REUSE_MS;
+	r = reaper_start(&run->reaper, &command);
+	if (stays)
+		close(ends[0]);
+	return r;
+}
+
+static int start(struct run *run)
+{
+	struct capture *capture = run->command->capture;
+	int r;
+
+	run->launch = (struct launch){run->command->argv,
+				      {run->command->input, -1, -1}};
+	for (int fd = STDOUT_FILENO; capture != NULL && fd <= STDERR_FILENO;
+	     fd++)
+		run->launch.fds[fd] = capture_writer(capture, fd);
+	r = resume(run) ? 0 : start_reaper(run);
+	if (r == 0 && capture != NULL)
+		capture_start(capture);
 	return r;
 }
 
@@ -518,6 +586,10 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 	started = start(&run) == 0 && await(&run, &set);
 	if (!started)
 		program_complain();
+	if (run.reaper.is_idle)
+		command->spare.reaper = run.reaper;
+	else if (command->spare.socket >= 0)
+		close(command->spare.socket);
 	command->never_ran = !started || guard->board->error != 0;
 	command->lost = run.told;
 	if (run.renewal != NULL && !run.told) {

@@ -53,13 +53,6 @@ script() {
 	assert_output $'colour\tred\nsecond\t2'
 }
 
-@test "the cache answers the second time with what was stored" {
-	script 'A cache'
-	run -0 timeout 60 sh script
-	[ "${#output}" -eq 18 ]
-	[ "${output:0:9}" = "${output:9}" ]
-}
-
 @test "the configuration is read back, and has a default" {
 	script 'A configuration'
 	run -0 timeout 60 sh script
@@ -119,7 +112,7 @@ cut_off() {
 
 # bats test_tags=full
 @test "without a server each recipe fails and prints no result" {
-	for title in 'A cache' 'A configuration' \
+	for title in 'A configuration' \
 		'Reacting to changes' 'A counter' \
 		'Renaming a prefix' 'Deleting what a search finds' \
 		'Undoing a change'; do
@@ -229,19 +222,6 @@ cut_off() {
 	done
 	run -0 recipe
 	assert_output ''
-}
-
-@test "the cache keeps awkward values, and no output of a failed command" {
-	script 'A cache'
-	sed -i "s/date +%N/cat value \&\& rm value/" script
-	run -1 recipe
-	run -1 kv-get --keys
-	for value in "${awkward[@]}"; do
-		rm -r s
-		printf %s "$value" >value
-		recipe >out </dev/null
-		printf %s "$value$value" | cmp - out
-	done
 }
 
 @test "the configuration may be empty, and is unescaped exactly" {

@@ -64,6 +64,7 @@ static const struct {
 	{"messages", 11, 0xf58664e980909049},
 	{"kv.raft", 11, 0x4f21cd6086e4c141},
 	{"founding", 11, 0xf6dac36f605d4713},
+	{"job result", 5, 0xedf9a183ff57d0ff},
 	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 
@@ -246,6 +247,25 @@ static void a_stream_with_a_consumer_group(void)
 	check_store(disk, s, "group", FORMAT_4);
 }
 
+static void a_job_that_will_have_a_result(void)
+{
+	struct simfs *disk = simfs_new(0);
+	struct store *s =
+		create(disk, (struct store_options){.log_keep = 1 << 20});
+	struct request take = {
+		.op = OP_TAKE, .range.prefix = slice_str("q:"), .ttl_ms = 1000};
+
+	take.job = (struct job_options){.tries = 3,
+					.dead = slice_str("dead:"),
+					.results = slice_str("done:")};
+	write_one(s, (struct request){.op = OP_SET},
+		  (struct change){.key = slice_str("q:a"),
+				  .value = slice_str("x")});
+	write_one(s, take, (struct change){.value = slice_str("worker")});
+	write_all(s);
+	check_store(disk, s, "job result", FORMAT_5);
+}
+
 static void the_files_and_entries_of_a_raft_log(void)
 {
 	struct simfs *disk = simfs_new(0);
@@ -387,7 +407,7 @@ static void the_messages_between_nodes(void)
 
 TEST_MAIN(T(the_files_of_a_solo_store), T(a_prefix_tombstone_and_its_index),
 	  T(a_vector_on_disk_and_between_nodes),
-	  T(a_stream_with_a_consumer_group),
+	  T(a_stream_with_a_consumer_group), T(a_job_that_will_have_a_result),
 	  T(the_files_and_entries_of_a_raft_log),
 	  T(the_files_of_a_masterless_node), T(the_head_of_a_compacted_segment),
 	  T(the_raft_state_of_each_protocol), T(the_messages_between_nodes))

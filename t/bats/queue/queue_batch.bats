@@ -1,0 +1,443 @@
+#!/usr/bin/env bats
+# kv-queue as a batch tool: results, time limits, groups, halt, cancel, add --new.
+# shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
+
+setup() {
+	load ../support/helper
+	load ../support/waits
+	load ../support/cluster
+	cd "$BATS_TEST_TMPDIR" || exit
+	export KV_DIR=s
+	mkfifo go held
+}
+
+clean_up() {
+	[ ! -d s ] || kv-serve --stop -d s 2>/dev/null || true
+}
+
+# has KEY EXPRESSION - the result of that name satisfies it.
+has() {
+	kv-get "$1" | jq -en "input | $2" >/dev/null || fail "$(kv-get "$1" | head -c 600)"
+}
+
+# worker ARGUMENT... - starts one, whose process is $worker.
+worker() {
+	kv-queue work "$@" >out 2>err 3>&- &
+	worker=$!
+	servers+=("$worker")
+}
+
+exists() { kv-get "$1" >/dev/null; }
+
+@test "a success and a dead letter each get one result, and output is passed on" {
+	printf 'q:%s\t%s\n' a 0 b 3 | kv-set --bulk
+	run -1 --separate-stderr kv-queue work --arg --tries 2 --backoff 0 --results done: q: \
+		sh -c 'echo "out $KV_ATTEMPT"; echo one >&2; echo two >/dev/stderr; exit "$1"' sh
+	assert_output $'out 1\nout 1\nout 2'
+	assert_equal "$(grep -c '^two$' <<<"$stderr")" 3
+	assert_equal "$(kv-get -k)" $'dead:q:b\ndone:a\ndone:b'
+	has done:a 'keys == ["attempts", "host", "job", "key", "seconds", "started", "status", "stderr", "stdout"]'
+	has done:a '.key == "q:a" and .job == "0" and .status == 0 and .attempts == 1'
+	has done:a '(.started | fromdate) - now | fabs < 600'
+	has done:a ".host == \"$(uname -n)\" and .seconds >= 0 and .seconds < 600"
+	has done:b '.status == 3 and .attempts == 2 and .stdout == "out 2\n" and .stderr == "one\ntwo\n"'
+	run -0 kv-search -p done: -w 'status!=0' --columns job,stderr
+	assert_output $'3\tone\\ntwo\\n'
+}
+
+@test "a job that is still in the queue has no result" {
+	kv-set q:a x
+	run -3 kv-queue work -n --backoff 1h --results done: q: sh -c 'exit 3'
+	run -1 kv-get done:a
+	kv-set r:a first
+	kv-queue work --results done: r: sh -c \
+		'[ "$(cat)" = first ] && kv-set r:a second || ! kv-get done:a'
+	has done:a '.job == "second" and .attempts == 1'
+}
+
+@test "retry deletes the results of the jobs that it moves, and no others" {
+	seq -f $'q:%04g\tx' 1200 | kv-set --bulk
+	kv-set q:good y
+	run -1 kv-queue work -P 2 --tries 1 --results done: q: grep -q y
+	kv-set q:0007 newer
+	run -1 kv-queue retry q: dead:q:0900 dead:q:0003 dead:q:0007 dead:q:0004
+	assert_equal "$(kv-get -c -p done:)" 1198
+	run -1 kv-get done:0003
+	run -1 kv-queue retry q:
+	assert_equal "$(kv-get -k -p done:)" $'done:0007\ndone:good'
+}
+
+@test "after a restore, retry is told where the results are" {
+	kv-set q:a x
+	run -1 kv-queue work --tries 1 --results done: q: false
+	kv-get --dump | kv-set -d copy --bulk
+	kv-queue retry -d copy --results done: q:
+	assert_equal "$(kv-get -d copy -k)" q:a
+}
+
+@test "a result keeps the end of long output, and is JSON whatever the bytes" {
+	printf 'a\xff\0b' | kv-set q:a -
+	kv-set q:b x
+	kv-queue work --results done: q: sh -c \
+		'[ "$KV_KEY" = q:a ] && exec cat; yes é | head -c 300000; printf end; head -c 65536 /dev/zero >&2' >out 2>err
+	assert_equal "$(wc -c <out)" 300007
+	has done:a '.stdout == "a\ufffd\u0000b" and .job == .stdout and (has("truncated") | not)'
+	has done:b '.truncated and (.stdout | startswith("\né") and endswith("é\nend") and utf8bytelength == 65536)'
+	has done:b '.stderr | length == 65536'
+	kv-set q:c x
+	kv-queue work --results done: q: sh -c 'yes é | head -c 300000; printf ends' >out
+	has done:c '.stdout | startswith("é") or startswith("\n")'
+	kv-set q:d x
+	kv-queue work --results done: q: sh -c 'yes é | head -c 300000; printf en' >out
+	has done:d '.stdout | startswith("é") or startswith("\n")'
+}
+
+@test "a job that cannot be passed to its command has the reason in its result" {
+	printf 'a\0b' | kv-set q:a -
+	run -1 kv-queue work --arg --tries 1 --results done: q: echo
+	has done:a '.status == 126 and (.stderr | contains("NUL"))'
+}
+
+@test "the job of a killed worker gets a result from the server" {
+	kv-set q:a x
+	worker --tries 1 --results done: q: sh -c 'echo >held; exec sleep 600'
+	await_fifo held
+	kill -KILL "$worker"
+	eventually exists dead:q:a
+	has done:a '.worker_died and .status == 137 and .attempts == 1 and .job == "x"'
+	has done:a ".host == \"$(uname -n)\" and .stdout == \"\""
+	kv-queue retry q:
+	run -1 kv-get done:a
+}
+
+@test "a job that is over its limit gets a result without being run" {
+	unset KV_DIR
+	start_server
+	kv-set r:a x
+	talk '{"op":"take","prefix":"r:","value":"w","ttl":60}' \
+		'{"op":"unlock","key":"r:a","value":"w","status":3,"ttl":0.001}' >/dev/null
+	run -1 kv-queue work --tries 1 --results done: r: touch never
+	[ ! -e never ]
+	has done:a '.status == 3 and .started == null and .attempts == 1'
+}
+
+@test "the results prefix may not overlap, and needs the right to write" {
+	unset KV_DIR
+	for prefix in q q:x '' dead: dead:q:x; do
+		run -2 kv-queue work -d s --tries 1 --results "$prefix" q: true
+		run -2 kv-queue add -d s --new --results "$prefix" q: x
+	done
+	run -2 kv-queue add -d s --results done: q: x
+	[ ! -e s ]
+	umask 077
+	head -c 32 /dev/urandom | base64 >token
+	token=$(cat token)
+	echo "worker $(kv-serve --hash-token <token) rw:job:" >users
+	start_server --users users
+	kv-set job:1 x
+	talk '{"op":"take","prefix":"job:","value":"w","ttl":60,"results":"other:"}' >/dev/null
+	run -0 send_lines "127.0.0.1:$port" "{\"op\":\"auth\",\"token\":\"$token\"}" \
+		'{"op":"unlock","key":"job:1","value":"w","if_version":"1","result":"forged"}'
+	assert_line --index 1 --partial PERM
+	KV_TOKEN_FILE=token run -77 kv-queue work -a "127.0.0.1:$port" --results other: job: true
+	kv-set other:1 x
+	KV_TOKEN_FILE=token run -1 kv-queue cancel -a "127.0.0.1:$port" other: other:1
+	run -0 send_lines "127.0.0.1:$port" "{\"op\":\"auth\",\"token\":\"$token\"}" \
+		'{"op":"delete","key":"other:1","cancel":true}'
+	assert_line --index 1 --partial PERM
+	exists other:1
+}
+
+@test "output that cannot be delivered leaves the job in the queue" {
+	kv-set q:a x
+	for option in --group '--results=done:'; do
+		run bash -c "kv-queue work --tries 1 $option q: cat >/dev/full"
+		assert_failure
+		assert_output --partial 'No space left'
+	done
+	run -141 bash -c 'set -o pipefail; kv-queue work --tries 1 --results done: q: yes | head -n 1'
+	assert_equal "$(kv-get -k)" q:a
+}
+
+@test "the output of a child that outlives the command is recorded" {
+	kv-set q:a x
+	kv-queue work --results done: q: bash -c 'exec > >(tac); echo 1; echo 2' >out
+	has done:a '.stdout == "2\n1\n"'
+}
+
+@test "a daemon neither holds up its job, nor writes into the next result" {
+	printf 'q:%s\tx\n' a b | kv-set --bulk
+	kv-queue work --results done: q: sh -c 'case $KV_KEY in
+		q:a) (read -r _ <go; echo late; echo >held) & ;;
+		q:b) echo >go; read -r _ <held; echo own; until grep -q late out; do sleep 0.01; done ;;
+		esac' >out
+	has done:a '.stdout == ""'
+	has done:b '.stdout == "own\n"'
+}
+
+# bats test_tags=full
+@test "the lease is renewed while the output waits for its reader" {
+	kv-set q:a x
+	(kv-queue work --lease 1 --group q: head -c 1000000 /dev/zero; echo $? >status) 3>&- |
+		(head -c 1 >/dev/null; echo >held; read -r _ <go; wc -c >count) 3>&- &
+	await_fifo held
+	run -1 kv-queue work -w 2 q: touch twice
+	notify_fifo go
+	ended 0 $!
+	assert_equal "$(cat status count)" $'0\n999999'
+}
+
+@test "a time limit ends the descendants, and is a failure even if the command exits 0" {
+	printf 'q:%s\t%s\n' a slow b quick | kv-set --bulk
+	cat >job <<-'END'
+		#!/bin/sh
+		[ "$1" = slow ] || exit 0
+		trap 'exit 0' TERM
+		setsid sleep 600 &
+		echo $! >child
+		wait
+	END
+	chmod +x job
+	run -1 kv-queue work --arg --time-limit 2 --tries 1 --results done: q: ./job
+	assert_output --partial 'ran out of time and failed with status 124'
+	is_gone "$(cat child)"
+	has done:a '.status == 124 and .seconds >= 2'
+	has done:b '.status == 0'
+}
+
+# bats test_tags=full
+@test "a job that ignores SIGTERM is killed after its time limit" {
+	kv-set q:a x
+	run -1 timeout 120 kv-queue work --time-limit 1 --tries 1 --results done: q: \
+		sh -c 'trap "" TERM; sleep 600'
+	has done:a '.status == 124 and .seconds >= 6'
+}
+
+@test "--group keeps the output of jobs that take turns in one piece each" {
+	printf 'q:%s\tx\n' a b | kv-set --bulk
+	run -0 kv-queue work -P 2 --group q: sh -c 'case $KV_KEY in
+		q:a) echo a1; echo >go; read -r _ <held; echo a3 >&2; echo a2 ;;
+		q:b) read -r _ <go; echo b1; echo >held; echo b2 ;;
+		esac'
+	assert_output --partial $'a1\na2\na3'
+	assert_output --partial $'b1\nb2'
+	seq 8 | kv-queue add --lines q:
+	kv-queue work -P 4 --group --arg q: sh -c 'yes "$1" | head -n 300000' sh | uniq -c >out
+	assert_equal "$(sort -k 2 out)" "$(seq -f ' 300000 %g' 8)"
+}
+
+# bats test_tags=full
+@test "--group needs little memory for much output, and fails without a spool" {
+	kv-set q:a x
+	TMPDIR=$PWD/missing run kv-queue work --tries 1 --group q: head -c 1000000 /dev/zero
+	assert_failure
+	assert_output --partial 'set TMPDIR'
+	! sanitized || skip 'a sanitizer needs memory of its own'
+	unset KV_DIR
+	start_server
+	kv-set q:a x
+	assert_equal "$(
+		ulimit -v 200000
+		TMPDIR=$PWD kv-queue work --group --results done: q: head -c 400M /dev/zero | wc -c
+	)" 419430400
+}
+
+@test "--halt stops at the first failure, or with --tries at the first dead letter" {
+	printf 'q:%s\t%s\n' a 0 b 3 c 0 | kv-set --bulk
+	run -1 kv-queue work --halt --backoff 0 --arg q: sh -c 'exit "$1"' sh
+	assert_output --partial 'it stays in the queue'
+	assert_equal "$(kv-get -k)" $'q:b\nq:c'
+	printf 'r:%s\t%s\n' a 3 b 0 | kv-set --bulk
+	run -3 kv-queue work -n --halt --tries 2 --backoff 1h --arg r: sh -c 'exit "$1"' sh
+	printf 't:%s\t%s\n' a 3 b 0 | kv-set --bulk
+	run -1 kv-queue work --halt --tries 1 --arg t: sh -c 'exit "$1"' sh
+	assert_equal "$(kv-get -k)" $'dead:t:a\nq:b\nq:c\nr:a\nt:b'
+}
+
+@test "--halt lets the running jobs finish" {
+	printf 'q:%s\tx\n' a b c d | kv-set --bulk
+	worker -P 2 --halt --tries 1 q: sh -c 'case $KV_KEY in
+		q:a) echo >held; read -r _ <go ;;
+		q:b) read -r _ <held; exit 1 ;;
+		esac'
+	eventually grep -q 'moved to' err
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(kv-get -k)" $'dead:q:b\nq:c\nq:d'
+}
+
+@test "--halt counts a job that kills its worker" {
+	printf 'q:%s\tx\n' a b | kv-set --bulk
+	run -1 kv-queue work --progress --halt --tries 1 q: sh -c 'kill -9 $PPID'
+	exists q:b
+}
+
+@test "cancel removes waiting jobs, and names those that are not there" {
+	seq -f $'q:%03g\tx' 600 | kv-set --bulk
+	delayed=$(kv-queue add --delay 1h q: x)
+	run -2 kv-queue cancel q: q:001 002
+	exists q:001
+	# shellcheck disable=SC2046 # words
+	kv-queue cancel q: $(seq -f 'q:%03g' 2 599) q:599 "$delayed"
+	run -1 kv-queue cancel q: q:00 q:001
+	assert_output "kv-queue: cannot cancel 'q:00': there is no such job"
+	assert_equal "$(kv-queue list q: | cut -f 1)" q:600
+}
+
+@test "cancel stops a running job, and its worker goes on" {
+	printf 'q:%s\tx\n' a b | kv-set --bulk
+	worker --lease 3 --halt --results done: q: sh -c \
+		'[ "$KV_KEY" = q:b ] || { trap "" TERM; echo $$ >held; exec sleep 600; }'
+	job=$(await_fifo held)
+	kv-queue cancel q: q:a
+	ended 0 "$worker"
+	is_gone "$job"
+	assert_equal "$(cat err)" "kv-queue: job 'q:a' was cancelled"
+	assert_equal "$(kv-get -k)" done:b
+	run -1 kv-queue list q:
+}
+
+@test "a job that fails after it was cancelled is not retried" {
+	kv-set q:a x
+	run -0 kv-queue work --halt --backoff 1h q: sh -c 'kv-queue cancel q: q:a; exit 3'
+	assert_output --partial 'it is no longer in the queue'
+	run -1 kv-queue list q:
+}
+
+# bats test_tags=full
+@test "a job that deletes its own key is not stopped, until it is cancelled" {
+	kv-set q:a x
+	worker --lease 3 q: sh -c 'kv-del q:a; echo >held; read -r _ <go; echo >held; exec sleep 600'
+	await_fifo held
+	run -1 kv-lock -w 2.5 q:a true
+	notify_fifo go
+	await_fifo held
+	kv-queue cancel q: q:a
+	ended 0 "$worker"
+}
+
+@test "add --new skips what is repeated, waiting, dead or done in this queue" {
+	odd=$'b\xff' quoted=$'"c\\\t'
+	printf '%s\n' 'done' "$odd" "$quoted" dead failed | kv-queue add --lines q:
+	kv-queue add r: elsewhere
+	run -1 kv-queue work --arg --tries 1 --results done: q: \
+		sh -c '[ "$1" != dead ] && [ "$1" != failed ]' sh
+	kv-queue work --results done: r: true
+	kv-del "$(kv-get -k -p dead: | tail -n 1)"
+	kv-queue add q: waiting
+	kv-queue add q:sub: nested
+	kv-set done:junk '{"key":"q:1","job":"junk"'
+	printf '%s\n' new 'done' "$odd" $'b\xfe' "$quoted" dead failed waiting new elsewhere nested junk |
+		kv-queue add --lines --new --results done: q: >keys
+	assert_equal "$(wc -l <keys)" 6
+	run -0 kv-queue work --arg q: echo
+	assert_output "$(printf '%s\n' waiting new $'b\xfe' failed elsewhere nested junk)"
+	run -0 kv-queue add --new q: 'done'
+	assert_output --regexp '^q:'
+	run -0 kv-queue add --new q: 'done'
+	assert_output ''
+}
+
+# add_at_once - eight commands add overlapping values while a worker runs.
+add_at_once() {
+	local adders=()
+
+	worker -w -P 2 --results done: q: true
+	for i in {1..8}; do
+		seq "$i" $((i + 92)) | kv-queue add -t 60 --lines --new --results done: q: >"keys$i" 3>&- &
+		adders+=($!)
+	done
+	ended 0 "${adders[@]}"
+	kv-queue wait q:
+	kill -URG "$worker"
+	ended 0 "$worker"
+	assert_equal "$(cat keys? | wc -l)" 100
+	assert_equal "$(kv-search -p done: --columns job | sort -n)" "$(seq 100)"
+}
+
+@test "commands that add the same new values at once add each once" {
+	for i in {1..4}; do
+		seq 2000 | kv-queue add -t 60 --lines --new r: >/dev/null 3>&- &
+		adders+=($!)
+	done
+	ended 0 "${adders[@]}"
+	assert_equal "$(kv-get -c -p r:)" 2000
+	add_at_once
+}
+
+@test "add --new waits for its turn, which a list does not show" {
+	unset KV_DIR
+	start_server
+	kv-set q:a x
+	kv-lock 'q: (adding new jobs)' sh -c 'echo >held; read -r _ <go; kv-set q:b y' 3>&- &
+	holder=$!
+	await_fifo held
+	assert_equal "$(kv-queue list q: | cut -f 1)" q:a
+	kv-queue add --new q: y >keys 3>&- &
+	adder=$!
+	eventually has_waiters 1
+	notify_fifo go
+	ended 0 "$holder" "$adder"
+	[ ! -s keys ]
+}
+
+@test "in a Raft cluster, a new leader writes the result of a dead worker's job" {
+	unset KV_DIR
+	start_cluster 3
+	old=$(leader_of n1)
+	other=$(printf '%s\n' n1 n2 n3 | grep -vx -m 1 "$old")
+	export KV_ADDR=127.0.0.1:${ports[$other]}
+	add_at_once
+	kv-set r:a x
+	send_lines "$KV_ADDR" '{"op":"take","prefix":"r:","value":"w","ttl":2,"tries":1,"dead":"dead:r:","results":"end:"}' \
+		'{"op":"lock","key":"r:a","value":"w","ttl":2}' >/dev/null
+	kill_node "$old"
+	await_leader "$other"
+	kv-set r:b x
+	worker -t 60 --lease 3 --tries 1 --results end: r: sh -c '[ "$KV_KEY" = r:a ] && kill -9 $PPID; echo >held; exec sleep 600'
+	await_fifo held
+	kv-queue cancel r: r:b
+	eventually grep -q cancelled err
+	eventually exists dead:r:a
+	has end:a .worker_died
+	assert_equal "$(kv-get -k -p end:)" end:a
+}
+
+@test "a masterless cluster refuses all of it" {
+	unset KV_DIR
+	start_cluster 3 --mode masterless
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	kv-set q:a x
+	for command in 'kv-queue add --new q: x' 'kv-queue cancel q: q:a' \
+		'kv-queue work --results done: q: true' 'kv-cache k touch never'; do
+		# shellcheck disable=SC2086 # words
+		run -2 $command
+		assert_output --partial masterless
+	done
+	run -0 send_lines "127.0.0.1:${ports[n1]}" '{"op":"delete","key":"q:a","cancel":true}'
+	assert_output --partial masterless
+	exists q:a
+	[ ! -e never ]
+}
+
+@test "each job of a burst gets its own arguments, environment and input" {
+	seq 300 | kv-queue add --lines q:
+	assert_equal "$(kv-queue work q: sh -c 'echo "$(cat) $((1${KV_KEY#"${KV_KEY%???}"} - 1000))"')" \
+		"$(seq 300 | sed 's/.*/& &/')"
+	{
+		echo a
+		head -c 100000 /dev/zero | tr '\0' b
+		printf '\nc\n'
+	} >list
+	kv-queue add --lines q: <list
+	kv-queue work --arg q: printf '%s%s\n' '' | cmp - list
+}
+
+@test "a later job's time limit spares the daemon of an earlier one" {
+	printf 'q:%s\tx\n' a b c | kv-set --bulk
+	run -1 kv-queue work --time-limit 2 --tries 1 q: sh -c 'case $KV_KEY in
+		q:b) sleep 600 >/dev/null 2>&1 3>&- & echo $! >daemon ;;
+		q:c) sleep 600 ;;
+		esac'
+	kill "$(cat daemon)"
+}
