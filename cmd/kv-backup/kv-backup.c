@@ -18,6 +18,8 @@
 
 #define USAGE                                                               \
 	"usage: kv-backup [options] [--follow] [--keep DURATION] ARCHIVE\n" \
+	"       kv-backup [options] --restore [--at TIME] [-p PREFIX] "     \
+	"ARCHIVE\n"                                                         \
 	"       kv-backup --dump [--at TIME] [-p PREFIX] ARCHIVE\n"         \
 	"       kv-backup --list | --verify | --log KEY ARCHIVE\n"          \
 	"       kv-backup --prune --keep DURATION ARCHIVE\n"                \
@@ -28,7 +30,7 @@
 	"state.\n"                                                          \
 	"\nExamples:\n"                                                     \
 	"  $ kv-backup archive\n"                                           \
-	"  $ kv-backup --dump archive | kv-set -d copy --bulk\n"
+	"  $ kv-backup -d copy --restore archive\n"
 
 /* A plain number could be meant as days. */
 static int take_keep(void *context, const char *text)
@@ -65,12 +67,21 @@ static int read_options(struct options *o, struct job *job, int argc,
 		 .given = &job->prunes, .take = take_keep},
 		{"prune", 0, NULL, "only remove them, without a backup",
 		 .given = &actions[PRUNE]},
+		{"restore", 0, NULL,
+		 "make the store equal to the latest state, and print the "
+		 "position that undoes that",
+		 .given = &actions[RESTORE]},
+		{"force", 0, NULL,
+		 "with --restore, also as -f: replace the keys of another "
+		 "store",
+		 .given = &job->force},
 		{"dump", 0, NULL, "print the latest state as a dump",
 		 .given = &actions[DUMP]},
 		{"at", 0, "TIME",
 		 "the state at an ISO 8601 time, @SECONDS, '10 minutes ago', "
 		 "or a position",
-		 .given = &job->selects, .take = take_moment},
+		 .given = &job->selects, .text = &job->at_text,
+		 .take = take_moment},
 		{"choice", 0, "N",
 		 "if TIME is ambiguous: which of the listed states",
 		 .small = &job->choice, .min = 1},
@@ -93,11 +104,22 @@ static int read_options(struct options *o, struct job *job, int argc,
 	options_parse(o, argc, argv);
 	for (enum action action = PRUNE; action <= VERIFY; action++) {
 		if (actions[action] && job->action != BACK_UP)
-			return err_set(KV_EUSAGE,
-				       "give only one of --dump, --list, "
-				       "--log, --verify and --prune");
+			return err_set(
+				KV_EUSAGE,
+				"give only one of --restore, --dump, --list, "
+				"--log, --verify and --prune");
 		if (actions[action])
 			job->action = action;
+	}
+	/* The letter of --follow has its usual meaning here. */
+	if (job->action == RESTORE && job->follow) {
+		for (int i = 1; i < argc; i++)
+			if (strncmp(argv[i], "--fol", 5) == 0)
+				return err_set(KV_EUSAGE,
+					       "--follow cannot be combined "
+					       "with --restore");
+		job->force = true;
+		job->follow = false;
 	}
 	return 0;
 }
@@ -108,7 +130,9 @@ static int check_job(const struct job *job, size_t operands)
 
 	if (operands != 1)
 		why = "expected one operand, the archive's directory";
-	else if (job->action != BACK_UP &&
+	else if (job->action == RESTORE ? job->new_base : job->force)
+		why = "--force requires --restore, which excludes --base";
+	else if (job->action != BACK_UP && job->action != RESTORE &&
 		 (job->where.address != NULL || job->where.dir != NULL ||
 		  job->follow || job->new_base))
 		why = "-a, -d, --follow and --base are only for taking a "
@@ -119,8 +143,11 @@ static int check_job(const struct job *job, size_t operands)
 		why = "--prune requires --keep";
 	else if (job->prunes && job->action != BACK_UP && job->action != PRUNE)
 		why = "--keep requires a backup or --prune";
-	else if (job->selects && job->action != DUMP)
-		why = "--at and --prefix require --dump";
+	else if (job->selects && job->action != DUMP && job->action != RESTORE)
+		why = "--at and --prefix require --restore or --dump";
+	else if (job->action == RESTORE && job->prefix.data != NULL &&
+		 job->prefix.len == 0)
+		why = "the prefix is empty: omit it to restore all keys";
 	else if (job->choice != 0 && job->at.kind == MOMENT_LATEST)
 		why = "--choice requires --at";
 	else if (job->database.chosen && job->action != DUMP &&
@@ -203,9 +230,12 @@ int main(int argc, char **argv)
 	out_init(&out, STDOUT_FILENO, "standard output");
 	if (job.action == DUMP)
 		out_write_ahead(&out, DUMP_BEGIN);
-	r = job.action == BACK_UP || job.action == PRUNE
-		    ? write_archive(&job)
-		    : read_archive(&job, &out);
+	if (job.action == BACK_UP || job.action == PRUNE)
+		r = write_archive(&job);
+	else if (job.action == RESTORE)
+		r = restore_archive(&job, &out);
+	else
+		r = read_archive(&job, &out);
 	arena_release(&job.database.memory);
 	/* kv-set accepts empty input, but refuses a truncated dump. */
 	if (r != 0 && job.action == DUMP && out.buf.data == NULL)

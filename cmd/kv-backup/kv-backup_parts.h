@@ -8,7 +8,7 @@
 #include "backup/moment.h"
 #include "cli/database.h"
 
-enum action { BACK_UP, PRUNE, DUMP, LIST, LOG, VERIFY };
+enum action { BACK_UP, PRUNE, RESTORE, DUMP, LIST, LOG, VERIFY };
 
 struct job {
 	enum action action;
@@ -18,9 +18,10 @@ struct job {
 	uint64_t interval_ms; /* 0: the default */
 	uint64_t keep;	      /* seconds, if it prunes */
 	struct moment at;
+	const char *at_text; /* or NULL */
 	unsigned choice;
 	struct slice prefix, key;
-	bool follow, new_base, prunes, selects, json;
+	bool follow, new_base, prunes, selects, json, force;
 };
 
 /* For archive_release(). */
@@ -42,5 +43,9 @@ bool has_readers(const struct archive *a);
 
 /* Takes a backup, prunes, or both. 0 or KV_E... with err_text(). */
 int write_archive(const struct job *job);
+
+/* Prints the moment that undoes it, if there is one. Errors as above. */
+struct out;
+int restore_archive(const struct job *job, struct out *out);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "backup/capture.h"
 #include "backup/prune.h"
+#include "backup/restore_note.h"
 #include "backup/staging.h"
 
 #include <dirent.h>
@@ -130,10 +131,29 @@ static int capture_and_prune(const struct job *job, struct archive *a,
 	return r;
 }
 
+/* Sets *heir if the store is one that the archive was restored into. */
+static int find_heir(const struct job *job, const struct archive *a,
+		     uint64_t *heir)
+{
+	uint64_t id = 0;
+	kv *db = NULL;
+	int r;
+
+	if (!restore_notes_have_heir(a))
+		return 0;
+	r = kv_open(&db, &job->where);
+	if (r == 0)
+		r = capture_identify(db, &id);
+	kv_close(db);
+	if (r == 0 && restore_note_is_heir(a, id))
+		*heir = id;
+	return r;
+}
+
 static int back_up(const struct job *job, struct archive *a)
 {
 	struct progress_line progress;
-	const struct capture_options o = {
+	struct capture_options o = {
 		.where = &job->where,
 		.new_base = job->new_base,
 		.follow = job->follow,
@@ -146,6 +166,8 @@ static int back_up(const struct job *job, struct archive *a)
 
 	progress_begin_quietly(&progress, STDERR_FILENO);
 	r = archive_list(a);
+	if (r == 0)
+		r = find_heir(job, a, &o.heir);
 	if (r == 0)
 		r = job->follow && job->prunes ? capture_and_prune(job, a, &o)
 					       : capture(a, &o);

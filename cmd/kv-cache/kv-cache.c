@@ -69,14 +69,13 @@ static int store(const struct cache *cache, kv *db)
 				.value = cache->output.len != 0 ? cache->output
 								: slice_str(""),
 				.expires_ms = client_expiry(cache->ttl_ms)};
-	const struct request req = {.op = OP_SET,
-				    .changes = &change,
-				    .nchanges = 1,
-				    .lock = lock->name,
-				    .token = lock->token};
-	struct reply reply;
+	struct request req = {.op = OP_SET, .changes = &change, .nchanges = 1};
+	int r = lock_write(db, lock, &req);
+	struct err_saved why;
 
-	return client_ask(db, &req, &reply);
+	err_save(&why);
+	return r != 0 ? err_set(r, "the output was not stored: %s", why.text)
+		      : 0;
 }
 
 /* *status is that of the command. */

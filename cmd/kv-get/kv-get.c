@@ -76,6 +76,9 @@ static void add_options(struct options *o, struct job *job)
 		{"exact", 0, NULL,
 		 "with --csv: keep formulas and control characters",
 		 .given = &job->formats.exact},
+		{"bom", 0, NULL,
+		 "with --csv: begin with a byte order mark, for Excel",
+		 .given = &job->formats.bom},
 		{"default", 0, "VALUE",
 		 "print VALUE if the single KEY is missing",
 		 .text = &job->fallback},
@@ -146,6 +149,7 @@ static int choose_output(struct job *job, const struct options *o)
 		return err_set(KV_EUSAGE,
 			       "--values and --csv cannot be combined with "
 			       "--count, --dump or --print-...");
+	p->has_bom = f->bom;
 	return record_choose_format(f, &p->format);
 }
 

@@ -23,7 +23,8 @@
 	"\n"                                                                   \
 	"A CONDITION tests a member of JSON values:\n"                         \
 	"\n"                                                                   \
-	"  city=York, 'total>100', user.email, '!paid'; also != < <= >=\n"     \
+	"  city=York, 'total>100', 'item~oak*', user.email, '!paid'; also != " \
+	"!~ < <= >=\n"                                                         \
 	"\nExamples:\n"                                                        \
 	"  $ kv-search --values ada\n"                                         \
 	"  $ kv-search -p user: --where city=York\n"
@@ -34,7 +35,7 @@
 static bool has_filter(const struct client_search *what)
 {
 	return what->nwhere != 0 || what->sort.data != NULL ||
-	       what->count_by.data != NULL || what->sum.data != NULL;
+	       client_search_groups(what);
 }
 
 static int take_condition(void *context, const char *arg)
@@ -71,6 +72,38 @@ static int take_then(void *context, const char *arg)
 		       : err_set(KV_EUSAGE, "--then must follow --sort");
 }
 
+static int take_summary(struct search_command *job,
+			enum where_function function, const char *arg)
+{
+	struct where_word path;
+	int r = where_parse_path(slice_str(arg), &path);
+
+	job->nsummaries++;
+	buf_printf(&job->summaries, ",%s(%s)", where_function_name(function),
+		   arg);
+	return r;
+}
+
+static int take_sum(void *job, const char *arg)
+{
+	return take_summary(job, WHERE_SUM, arg);
+}
+
+static int take_avg(void *job, const char *arg)
+{
+	return take_summary(job, WHERE_AVG, arg);
+}
+
+static int take_min(void *job, const char *arg)
+{
+	return take_summary(job, WHERE_MIN, arg);
+}
+
+static int take_max(void *job, const char *arg)
+{
+	return take_summary(job, WHERE_MAX, arg);
+}
+
 static int take_columns(void *context, const char *arg)
 {
 	return table_add_columns(&((struct search_command *)context)->table,
@@ -96,14 +129,22 @@ static void add_options(struct options *o, struct search_command *job)
 		 .slice = &job->what.sort},
 		{"then", 0, "[-]PATH", "order ties by this member; repeatable",
 		 .take = take_then, .repeats = true},
-		{"count-by", 0, "PATH",
-		 "print each value of this member, and its count",
+		{"count-by", 0, "PATH,...",
+		 "print each value of these members, and its count; also "
+		 "year(PATH), month(PATH) or day(PATH)",
 		 .slice = &job->what.count_by},
 		{"sum", 0, "PATH",
 		 "print the sum of this member; also with --count-by",
-		 .slice = &job->what.sum},
+		 .slice = &job->what.sum, .take = take_sum, .repeats = true},
+		{"avg", 0, "PATH", "likewise, its average", .take = take_avg,
+		 .repeats = true},
+		{"min", 0, "PATH", "likewise, its least number, date or text",
+		 .take = take_min, .repeats = true},
+		{"max", 0, "PATH", "likewise, its greatest", .take = take_max,
+		 .repeats = true},
 		{"columns", 0, "PATH,...",
-		 "print these members; " KEY_COLUMN " is the key",
+		 "print these members; " KEY_COLUMN
+		 " is the key, and * all members",
 		 .take = take_columns, .repeats = true},
 		{"similar", 0, NULL, "find the values most similar to TEXT",
 		 .given = &job->similar},
@@ -140,6 +181,9 @@ static void add_options(struct options *o, struct search_command *job)
 		{"exact", 0, NULL,
 		 "with --csv: keep formulas and control characters",
 		 .given = &job->formats.exact},
+		{"bom", 0, NULL,
+		 "with --csv: begin with a byte order mark, for Excel",
+		 .given = &job->formats.bom},
 		{"stale-ok", 0, NULL,
 		 "allow a stale read from any cluster node",
 		 .given = &job->where.stale_ok},
@@ -199,20 +243,25 @@ static int check_options(struct search_command *job, size_t nwords)
 static int choose_table(struct search_command *job)
 {
 	const struct client_search *what = &job->what;
+	const struct search_query groups = {.count_by = what->count_by,
+					    .sum = what->sum,
+					    .summaries = what->summaries};
 	struct table *t = &job->table;
 
 	t->printer = &job->printer;
-	t->sums = what->sum.data != NULL;
-	if (job->count && (t->sums || t->ncolumns != 0 || job->formats.csv))
-		return err_set(KV_EUSAGE, "--count cannot be combined with "
-					  "--sum, --columns or --csv");
-	if (t->ncolumns != 0 && (t->sums || what->count_by.data != NULL))
-		return err_set(KV_EUSAGE, "--columns cannot be combined with "
-					  "--count-by or --sum");
-	if (what->count_by.data != NULL)
-		return where_parse_path(what->count_by, &t->count_by);
-	if (t->sums)
-		return 0;
+	t->has_bom = job->formats.bom;
+	if (job->count &&
+	    (job->nsummaries != 0 || t->ncolumns != 0 || job->formats.csv))
+		return err_set(
+			KV_EUSAGE,
+			"--count cannot be combined with "
+			"--sum, --avg, --min, --max, --columns or --csv");
+	if (t->ncolumns != 0 && search_groups(&groups))
+		return err_set(KV_EUSAGE,
+			       "--columns cannot be combined with "
+			       "--count-by, --sum, --avg, --min or --max");
+	if (search_groups(&groups))
+		return search_parse_groups(&groups, &t->by, &t->summaries);
 	t->scores = job->printer.scores;
 	t->values = job->search.values;
 	t->snippets = job->search.snippets;
@@ -267,6 +316,12 @@ int arguments_parse(struct search_command *job, int argc, char **argv)
 		return r;
 	add_options(&o, job);
 	options_parse(&o, argc, argv);
+	if (buf_failed(&job->summaries))
+		return err_no_memory("the summaries");
+	if (job->nsummaries > (what->sum.data != NULL)) {
+		what->sum = slice_of(NULL, 0);
+		what->summaries = slice_from(buf_slice(&job->summaries), 1);
+	}
 	r = check_options(job, o.noperands);
 	if (r == 0)
 		r = choose_table(job);
@@ -293,6 +348,7 @@ void arguments_release(struct search_command *job)
 {
 	table_release(&job->table);
 	buf_release(&job->order);
+	buf_release(&job->summaries);
 	buf_release(&job->then);
 	buf_release(&job->vector);
 	buf_release(&job->text);

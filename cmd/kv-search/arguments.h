@@ -17,6 +17,8 @@ struct search_command {
 	struct table table;
 	struct buf text, vector;
 	struct buf then, order; /* ",PATH" for each --then; all sort keys */
+	struct buf summaries;	/* ",sum(PATH)" for each such option */
+	size_t nsummaries;
 	struct client_search what;
 	const char *conditions[SEARCH_WHERE_MAX];
 	struct slice prefix;

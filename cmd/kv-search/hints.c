@@ -16,7 +16,8 @@ static bool is_comparison(const struct client_search *what)
 
 	return (what->field.len != 0 && where_was_meant(what->text)) ||
 	       (!what->similar && where_parse(what->text, &w) == 0 &&
-		w.op >= WHERE_EQ && w.operand.text.len != 0);
+		w.op >= WHERE_EQ && !where_is_pattern(w.op) &&
+		w.operand.text.len != 0);
 }
 
 void hint_at_where(const struct client_search *what)
@@ -124,7 +125,6 @@ void hint_at_miss(kv *db, const struct client_search *what)
 		if (blame(db, what->options, what->where[i]))
 			return;
 	if (!what->similar && what->text.len != 0 &&
-	    what->count_by.data == NULL && what->sum.data == NULL &&
-	    !what->options->fuzzy)
+	    !client_search_groups(what) && !what->options->fuzzy)
 		suggest_fuzzy(db, *what);
 }

@@ -42,6 +42,14 @@ static int print_group(void *arg, const struct kv_group *group)
 	return print_sum(arg, &(struct kv_sum){.group = *group});
 }
 
+static int print_row(void *arg, struct slice cells)
+{
+	struct search_command *job = arg;
+
+	progress_erase(&job->progress);
+	return table_print_row(&job->table, cells);
+}
+
 /* Pages would come from different snapshots, so they are the user's choice. */
 static int explain_reply_limit(void)
 {
@@ -103,19 +111,45 @@ static int check_column(const struct search_command *job, kv *db,
 	return r;
 }
 
+static int note_members(void *arg, const struct kv_hit *hit)
+{
+	return all_members_note(arg, slice_of(hit->value, hit->value_len));
+}
+
+/* The header needs the members of all rows, so they are read twice. */
+static int expand_star(struct search_command *job, kv *db)
+{
+	struct all_members *all = &job->table.all;
+	int r = client_search(db, &job->what, note_members, all, NULL);
+
+	if (r == KV_EDAMAGED) /* it is met again */
+		r = 0;
+	if (r == 0 && all->n == 0 && all->values != 0)
+		return err_set(KV_EDATA, "--columns '*' needs JSON objects "
+					 "with members: use --values");
+	return r != 0 ? r : table_expand_star(&job->table);
+}
+
 static int search(struct search_command *job, kv *db, uint64_t *total)
 {
 	struct client_search *what = &job->what;
 	int r;
 
+	if (client_search_groups(what))
+		what->on_row = print_row;
 	if (what->sum.data != NULL)
 		what->on_sum = print_sum;
 	else if (what->count_by.data != NULL)
 		what->on_group = print_group;
 	progress_begin(&job->progress, STDERR_FILENO, 0);
 	client_on_progress(db, show_progress, &job->progress);
+	r = job->table.has_star ? expand_star(job, db) : 0;
+	if (r == 0 && job->table.ncolumns == 0 && job->table.has_star)
+		return KV_ENOTFOUND;
 	what->preview = table_lacks(&job->table) != NULL ? find_columns : NULL;
-	r = client_search(db, what, job->count ? NULL : print_hit, job, total);
+	if (r == 0)
+		r = client_search(db, what, job->count ? NULL : print_hit, job,
+				  total);
 	if (r == UNKNOWN_COLUMNS) {
 		struct table_column *c;
 

@@ -4,10 +4,12 @@
  */
 #include "table.h"
 
+#include "base/text.h"
 #include "members.h"
 #include "proto/json/json.h"
 #include "search/text/json_values.h"
 #include "search/text/scalar.h"
+#include "txn/query.h"
 
 #include <stdlib.h>
 #include <utf8proc.h>
@@ -38,27 +40,64 @@ static struct slice name_of(struct table *t, struct where_word path)
 	return buf_slice(&t->text);
 }
 
+static int add_column(struct table *t, struct table_column c)
+{
+	struct table_column *all =
+		reallocarray(t->columns, t->ncolumns + 1, sizeof(c));
+
+	if (all != NULL)
+		t->columns = all;
+	if (all == NULL || hash_index_reserve(&t->index, 1, NULL) != 0)
+		return err_no_memory("the columns");
+	c.hash = path_extend(PATH_ROOT, name_of(t, c.path), false);
+	hash_index_add(&t->index, (uint32_t)c.hash, t->ncolumns);
+	all[t->ncolumns++] = c;
+	t->has_star |= c.is_star;
+	return 0;
+}
+
+int table_expand_star(struct table *t)
+{
+	struct table_column *given = t->columns;
+	size_t n = t->ncolumns;
+	int r = 0;
+
+	t->columns = NULL;
+	t->ncolumns = 0;
+	t->all.is_closed = true;
+	hash_index_release(&t->index);
+	for (size_t i = 0; r == 0 && i < n; i++) {
+		if (!given[i].is_star)
+			r = add_column(t, given[i]);
+		for (size_t j = 0; r == 0 && given[i].is_star && j < t->all.n;
+		     j++)
+			r = add_column(t,
+				       (struct table_column){
+					       .path = {t->all.names[j], '"'},
+					       .seen = true});
+	}
+	free(given);
+	return r;
+}
+
 int table_add_columns(struct table *t, const char *list)
 {
 	if (!json_is_text(slice_str(list)))
 		return err_set(KV_EUSAGE, "paths must be UTF-8");
 	do {
-		struct table_column c = {0}, *all;
+		struct table_column c = {0};
 		struct slice path;
 		int r;
 
 		list += strspn(list, " ");
 		path = slice_of(list, path_length(list));
 		r = where_parse_path(path, &c.path);
+		c.is_key = slice_eq(path, slice_str(KEY_COLUMN));
+		c.is_star = slice_eq(path, slice_str("*"));
+		if (r == 0)
+			r = add_column(t, c);
 		if (r != 0)
 			return r;
-		c.is_key = slice_eq(path, slice_str(KEY_COLUMN));
-		c.hash = path_extend(PATH_ROOT, name_of(t, c.path), false);
-		all = reallocarray(t->columns, t->ncolumns + 1, sizeof(c));
-		if (all == NULL)
-			return err_set(KV_ENOMEM, "out of memory");
-		t->columns = all;
-		all[t->ncolumns++] = c;
 		list += path.len;
 	} while (*list++ == ',');
 	return 0;
@@ -69,6 +108,8 @@ void table_release(struct table *t)
 	for (size_t i = 0; i < t->ncolumns; i++)
 		buf_release(&t->columns[i].json);
 	free(t->columns);
+	hash_index_release(&t->index);
+	all_members_release(&t->all);
 	buf_release(&t->text);
 }
 
@@ -144,7 +185,9 @@ static void collect_members(struct table *t, struct slice value)
 	for (json_values_open(v, value); json_values_next(v);) {
 		const char *at = v->text.data;
 
-		for (c = t->columns; c < end; c++) {
+		for (size_t probe = 0, i; hash_index_next(
+			     &t->index, (uint32_t)v->path, &probe, &i);) {
+			c = &t->columns[i];
 			/* Elements have the path of their array. */
 			if (c->hash != v->path ||
 			    (c->count != 0 && at < c->end))
@@ -186,6 +229,15 @@ static void append_member(struct buf *out, const struct table_column *c)
 	buf_append(out, "]", c->count > 1);
 }
 
+/* With '*', an empty string is written as in the sheet that it came from. */
+static bool is_blank(const struct table *t, const struct table_column *c)
+{
+	return c->count == 0 ||
+	       (c->count == 1 &&
+		(slice_eq(c->first, slice_str("null")) ||
+		 (t->all.is_closed && slice_eq(c->first, slice_str("\"\"")))));
+}
+
 static void put_member(struct table *t, const struct table_column *c)
 {
 	enum record_format format = t->printer->format;
@@ -201,8 +253,7 @@ static void put_member(struct table *t, const struct table_column *c)
 		json_write_string(out, name_of(t, c->path));
 		buf_append_char(out, ':');
 		append_member(out, c);
-	} else if (c->count == 0 ||
-		   (c->count == 1 && slice_eq(json, slice_str("null")))) {
+	} else if (is_blank(t, c)) {
 		/* Readers of CSV skip an empty line, so that one gets "". */
 		if (format >= RECORD_CSV && t->ncolumns > 1)
 			begin_cell(t);
@@ -230,11 +281,27 @@ static void put_member(struct table *t, const struct table_column *c)
 
 /* ---- rows ---- */
 
+/* A single sum needs no other name. It is valid as that of name_of(). */
+static struct slice name_of_item(struct table *t, const struct where_item *item)
+{
+	if (item->function == WHERE_PLAIN)
+		return name_of(t, item->path);
+	if (item->function == WHERE_SUM && t->summaries.n == 1)
+		return slice_str("sum");
+	t->text.len = 0;
+	buf_printf(&t->text, "%s(", where_function_name(item->function));
+	members_name(&t->text, item->path);
+	buf_append_char(&t->text, ')');
+	return buf_slice(&t->text);
+}
+
 void table_print_header(struct table *t)
 {
 	if (t->has_header || t->printer->format < RECORD_CSV)
 		return;
 	t->has_header = true;
+	if (t->has_bom)
+		buf_append_str(&t->printer->out.buf, TEXT_BOM);
 	for (size_t i = 0; i < t->ncolumns; i++)
 		put_cell(t,
 			 t->columns[i].is_key ? slice_str("key")
@@ -246,12 +313,12 @@ void table_print_header(struct table *t)
 		put_cell(t, slice_str("value"), false);
 	if (t->snippets)
 		put_cell(t, slice_str("snippet"), false);
-	if (t->count_by.text.data != NULL) {
-		put_cell(t, name_of(t, t->count_by), false);
+	for (size_t i = 0; i < t->by.n; i++)
+		put_cell(t, name_of_item(t, &t->by.items[i]), false);
+	if (t->by.n != 0)
 		put_cell(t, slice_str("count"), false);
-	}
-	if (t->sums)
-		put_cell(t, slice_str("sum"), false);
+	for (size_t i = 0; i < t->summaries.n; i++)
+		put_cell(t, name_of_item(t, &t->summaries.items[i]), false);
 	buf_append_char(&t->printer->out.buf, '\n');
 }
 
@@ -283,8 +350,12 @@ int table_print_hit(struct table *t, const struct kv_hit *hit)
 	enum record_format format = t->printer->format;
 	struct slice value = slice_of(hit->value, hit->value_len);
 	struct buf *out = &t->printer->out.buf;
-	size_t from = begin_row(t);
+	int r = t->has_star ? all_members_note(&t->all, value) : 0;
+	size_t from;
 
+	if (r != 0)
+		return r;
+	from = begin_row(t);
 	collect_members(t, value);
 	buf_append(out, "{", format == RECORD_JSON);
 	for (size_t i = 0; i < t->ncolumns; i++) {
@@ -324,11 +395,63 @@ int table_print_group(struct table *t, const struct kv_sum *sum)
 		record_escape_json(out, from);
 		return end_row(t, from);
 	}
-	if (t->count_by.text.data != NULL) {
+	if (t->by.n != 0) {
 		put_cell(t, value, !group->is_string);
 		put_cell(t, u64_digits(group->count, digits), true);
 	}
-	if (t->sums)
+	if (t->summaries.n != 0)
 		put_cell(t, slice_of(sum->sum, sum->sum_len), true);
+	return end_row(t, from);
+}
+
+/* The members "value", which is a list if there are several, and "count"; and
+ * one for each summary. */
+static void put_json_cell(struct table *t, size_t i,
+			  const struct search_cell *cell)
+{
+	struct buf *out = &t->printer->out.buf;
+	size_t n = t->by.n;
+
+	if (i < n) {
+		buf_append_str(out, i != 0  ? ","
+				    : n > 1 ? "{\"value\":["
+					    : "{\"value\":");
+	} else if (i == n) {
+		buf_append_str(out, n == 0  ? "{\"count\":"
+				    : n > 1 ? "],\"count\":"
+					    : ",\"count\":");
+	} else {
+		buf_append_char(out, ',');
+		json_write_string(
+			out, name_of_item(t, &t->summaries.items[i - n - 1]));
+		buf_append_char(out, ':');
+	}
+	json_cell_write(out, cell);
+}
+
+int table_print_row(struct table *t, struct slice cells)
+{
+	struct buf *out = &t->printer->out.buf;
+	size_t from = begin_row(t);
+	bool is_json = t->printer->format == RECORD_JSON;
+	struct search_cell cell;
+
+	for (size_t i = 0; i <= t->by.n + t->summaries.n; i++) {
+		if (!search_cell_take(&cells, &cell))
+			t->failed =
+				err_set(KV_EPROTO, "the reply has a short row");
+		else if (is_json)
+			put_json_cell(t, i, &cell);
+		else if (cell.kind == CELL_MISSING &&
+			 t->printer->format >= RECORD_CSV &&
+			 t->by.n + t->summaries.n > 1)
+			begin_cell(t);
+		else if (i != 0 || t->by.n != 0)
+			put_cell(t, cell.text, cell.kind == CELL_LITERAL);
+	}
+	if (is_json) {
+		buf_append_char(out, '}');
+		record_escape_json(out, from);
+	}
 	return end_row(t, from);
 }

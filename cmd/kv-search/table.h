@@ -5,6 +5,8 @@
 #ifndef KV_SEARCH_TABLE_H
 #define KV_SEARCH_TABLE_H
 
+#include "all_members.h"
+#include "base/algo/hash_index.h"
 #include "hits.h"
 #include "search/text/json_values.h"
 #include "txn/where.h"
@@ -15,7 +17,7 @@
 struct table_column {
 	struct where_word path;
 	uint64_t hash;
-	bool is_key;
+	bool is_key, is_star;
 	bool seen; /* some row had the member */
 
 	/* What the current row has at the path: JSON values. Those after the
@@ -32,9 +34,11 @@ struct table {
 	size_t ncolumns;
 	bool scores, values, snippets; /* these follow the columns */
 	/* With either of these, the rows are groups. */
-	struct where_word count_by;
-	bool sums;
+	struct where_list by, summaries;
+	bool has_star, has_bom;
+	struct all_members all;
 
+	struct hash_index index; /* of the columns, by their hashes */
 	bool has_header;
 	size_t ncells; /* in the current row */
 	int failed;
@@ -44,6 +48,8 @@ struct table {
 
 /* Adds paths that are separated by commas; the list must outlive the table. */
 int table_add_columns(struct table *t, const char *list);
+/* Replaces the column * by those of table.all. */
+int table_expand_star(struct table *t);
 void table_release(struct table *t);
 
 /* The first member that no row has had; or NULL. */
@@ -54,7 +60,9 @@ int table_find_columns(struct table *t, const struct kv_hit *hit);
 /* Prints the header of CSV, unless a row has done so. */
 void table_print_header(struct table *t);
 int table_print_hit(struct table *t, const struct kv_hit *hit);
-/* Without `sums`, sum->sum is NULL. */
+/* Without a summary, sum->sum is NULL. */
 int table_print_group(struct table *t, const struct kv_sum *sum);
+/* Of SEARCH_GROUP_ROW. */
+int table_print_row(struct table *t, struct slice cells);
 
 #endif

@@ -18,21 +18,21 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define USAGE                                                              \
-	"usage: kv-set [options] KEY VALUE\n"                              \
-	"       kv-set [options] KEY -\n"                                  \
-	"       kv-set [options] --add N KEY\n"                            \
-	"       kv-set [options] --append KEY VALUE\n"                     \
-	"       kv-set [options] --touch KEY\n"                            \
-	"       kv-set [options] --unique PREFIX VALUE\n"                  \
-	"       kv-set [options] --bulk [FILE | --from-redis ADDR]\n"      \
-	"       kv-set [options] --create\n"                               \
-	"\n"                                                               \
-	"Stores VALUE, or standard input (-), under KEY. Write -- before " \
-	"KEY\n"                                                            \
-	"if VALUE may look like an option.\n"                              \
-	"\nExamples:\n"                                                    \
-	"  $ kv-set --ttl 1h session:1 ada\n"                              \
+#define USAGE                                                               \
+	"usage: kv-set [options] KEY VALUE\n"                               \
+	"       kv-set [options] KEY -\n"                                   \
+	"       kv-set [options] --add N KEY\n"                             \
+	"       kv-set [options] --append KEY VALUE\n"                      \
+	"       kv-set [options] --touch KEY\n"                             \
+	"       kv-set [options] --unique PREFIX VALUE\n"                   \
+	"       kv-set [options] --bulk [FILE | DIR | --from-redis ADDR]\n" \
+	"       kv-set [options] --create\n"                                \
+	"\n"                                                                \
+	"Stores VALUE, or standard input (-), under KEY. Write -- before "  \
+	"KEY\n"                                                             \
+	"if VALUE may look like an option.\n"                               \
+	"\nExamples:\n"                                                     \
+	"  $ kv-set --ttl 1h session:1 ada\n"                               \
 	"  $ kv-set --add 1 visits\n"
 
 /* What is done, and how many operands it takes. */
@@ -249,7 +249,8 @@ static void add_bulk_options(struct job *job)
 	const struct option_row rows[] = {
 		{.help = ""},
 		{"bulk", 'b', NULL,
-		 "store the records of FILE or standard input, atomically, "
+		 "store the records of FILE or standard input, or the files "
+		 "below DIR, atomically, "
 		 "except for a dump or with --chunk or --per-tag. With it:",
 		 .given = &job->modes[BULK]},
 		{"format", 0, "F",
@@ -596,6 +597,7 @@ static int set_bulk(const struct job *job, struct out *out)
 	/* An empty prefix needs it, which must not turn the checks off. */
 	o.input.force =
 		job->force && (job->replace == NULL || job->replace[0] != '\0');
+	o.input.store = &job->where;
 	o.input.has_ttl = job->write.ttl_ms != 0;
 	o.input.redis_keys = &keys;
 	o.input.timeout_ms = open_timeout_ms(&job->where);

@@ -616,6 +616,8 @@ int capture(struct archive *a, const struct capture_options *o)
 	int r = recorder_init(&c.recorder, a);
 	uint64_t lost;
 
+	if (r == 0 && o->heir != 0)
+		recorder_change_store(&c.recorder, o->heir);
 	if (r == 0)
 		r = run(&c);
 	progress_erase(o->progress);
@@ -623,4 +625,26 @@ int capture(struct archive *a, const struct capture_options *o)
 	lost = MAX(rec->last.lost,
 		   rec->damaged - MIN(rec->damaged, rec->repaired));
 	return r == 0 && lost != 0 ? report_lost(lost) : r;
+}
+
+static int note_id(void *id, const struct feed_header *h, struct slice bytes)
+{
+	(void)bytes;
+	if (h == NULL)
+		return 0;
+	*(uint64_t *)id = h->id;
+	return DONE;
+}
+
+/* Any key would do: asking for one reads the least. */
+int capture_identify(kv *db, uint64_t *id)
+{
+	int r = client_feed(db, slice_str("key:00"), 0, note_id, id);
+	struct profile profile;
+
+	if (r != KV_EUSAGE && r != KV_EPERM && r != KV_EDATA)
+		return MIN(r, 0);
+	r = profile_read(db, &profile);
+	*id = profile.id;
+	return r;
 }

@@ -12,6 +12,8 @@
 struct capture_options {
 	const struct kv_options *where;
 	bool new_base;	      /* even if changes could follow the archive */
+	uint64_t heir;	      /* unless 0, the store has this ID: see
+				 recorder_change_store() */
 	bool follow;	      /* until *stop */
 	uint64_t interval_ms; /* between files, when following */
 	const atomic_bool *stop;
@@ -29,5 +31,8 @@ struct capture_options {
  * complete, except for values that the store has lost.
  */
 MUST_CHECK int capture(struct archive *a, const struct capture_options *o);
+
+/* The ID by which an archive knows the store; 0 if it has none. */
+MUST_CHECK int capture_identify(kv *db, uint64_t *id);
 
 #endif

@@ -116,6 +116,7 @@ int full_backup(struct recorder *r, kv *db, const struct profile *profile,
 		.kind = VOLUME_FULL,
 		.number = r->last.number + 1,
 		.id = profile->id,
+		.from = r->replaced,
 		.until_ms = a->now_ms(),
 	};
 	int code = recorder_check_store(r, summary.id);

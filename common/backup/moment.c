@@ -174,6 +174,10 @@ int moment_parse(const char *what, const char *text, uint64_t now,
 		out->kind = MOMENT_LATEST;
 	else if (parse_position(text, &out->value))
 		out->kind = MOMENT_POSITION;
+	else if (strncmp(text, MOMENT_FILE_MARK, strlen(MOMENT_FILE_MARK)) ==
+			 0 &&
+		 parse_position(text + strlen(MOMENT_FILE_MARK), &out->value))
+		out->kind = MOMENT_FILE;
 	else if (parse_relative(text, now, &out->value, &ambiguous))
 		return ambiguous != NULL ? duration_refuse_capital_m(what, text,
 								     ambiguous)

@@ -7,14 +7,19 @@
 #include <stdint.h>
 
 struct moment {
-	enum { MOMENT_LATEST, MOMENT_TIME, MOMENT_POSITION } kind;
-	uint64_t value; /* seconds since 1970, or a version */
+	enum { MOMENT_LATEST, MOMENT_TIME, MOMENT_POSITION, MOMENT_FILE } kind;
+	uint64_t value; /* seconds since 1970, a version, or a file's number */
+	/* Unless time_ms is 0, a state before the end of that file: see struct
+	 * point in timeline.h. */
+	uint64_t version, time_ms;
 };
 
-/* ISO 8601, "@SECONDS", "10 minutes ago", a position, or "now". 0, or KV_EUSAGE
- * with err_text() naming `what`. */
+/* ISO 8601, "@SECONDS", "10 minutes ago", a position, "file:N" or "now". 0, or
+ * KV_EUSAGE with err_text() naming `what`. */
 int moment_parse(const char *what, const char *text, uint64_t now,
 		 struct moment *out);
+
+#define MOMENT_FILE_MARK "file:"
 
 /* ISO 8601 in UTC. Returns `text`. */
 #define TIME_TEXT_MAX 40u

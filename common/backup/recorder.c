@@ -80,6 +80,14 @@ int recorder_init(struct recorder *r, struct archive *a)
 	return code;
 }
 
+void recorder_change_store(struct recorder *r, uint64_t id)
+{
+	r->replaced = r->last.id;
+	r->last.id = id;
+	r->last.to.stamp = 0;
+	r->continues = false;
+}
+
 int recorder_check_store(const struct recorder *r, uint64_t id)
 {
 	if (id == 0 || r->last.id == 0 || id == r->last.id)
@@ -89,10 +97,10 @@ int recorder_check_store(const struct recorder *r, uint64_t id)
 
 int recorder_refuse_store(const struct recorder *r)
 {
-	return err_set(KV_EDATA,
-		       "'%s' is the archive of another store: use a new "
-		       "directory",
-		       r->archive->dir);
+	return err_cause_set(CAUSE_OTHER_STORE, KV_EDATA,
+			     "'%s' is the archive of another store: use a new "
+			     "directory",
+			     r->archive->dir);
 }
 
 static void drop_file(struct recorder *r)
@@ -135,6 +143,7 @@ static int begin_file(struct recorder *r, const struct feed_header *h)
 	r->in_base = (h->flags & FEED_BASE_BEGINS) != 0;
 	if (r->in_base) {
 		s.kind = VOLUME_BASE;
+		s.from = r->replaced;
 		s.until_ms = h->now_ms;
 	} else if (has_lost_files(r)) {
 		return RECORDER_NEEDS_BASE;
@@ -267,6 +276,7 @@ int recorder_seal(struct recorder *r, uint64_t until_ms, uint64_t floor)
 		code = archive_commit(r->archive, &r->volume);
 	if (code == 0) {
 		r->last = sealed;
+		r->replaced = 0;
 		r->damaged += damaged;
 		r->base = r->in_base ? sealed.number : r->base;
 		r->continues = true;

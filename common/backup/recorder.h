@@ -35,6 +35,7 @@ struct recorder {
 	struct summary last; /* of the newest file; its number is 0 if none */
 	uint64_t base;	     /* the number of the base before it */
 	bool continues;	     /* changes can follow that file */
+	uint64_t replaced;   /* for summary.from of the next base */
 	/* Values that the store could not supply, and that it has supplied
 	 * later. */
 	uint64_t damaged, repaired;
@@ -59,6 +60,9 @@ struct recorder {
 /* Finds the end of the archive, which must be listed. If that is unusable, it
  * warns, and a base is next. */
 MUST_CHECK int recorder_init(struct recorder *r, struct archive *a);
+
+/* The archive goes on with a base of the store that it was restored into. */
+void recorder_change_store(struct recorder *r, uint64_t id);
 
 /* KV_EDATA: the archive is another store's. An `id` of 0 is unknown. */
 MUST_CHECK int recorder_check_store(const struct recorder *r, uint64_t id);

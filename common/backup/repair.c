@@ -132,8 +132,8 @@ static int scan_latest(struct archive *a, struct repair *r)
 	if (code == 0)
 		code = timeline_read(&t, a);
 	if (code == 0)
-		code = timeline_find(&t, a, (struct moment){MOMENT_LATEST, 0},
-				     &p);
+		code = timeline_find(
+			&t, a, (struct moment){.kind = MOMENT_LATEST}, &p);
 	if (code == 0)
 		code = timeline_merge(a, &p, &m);
 	if (code == 0)

@@ -208,7 +208,7 @@ static bool place(struct reading *r, size_t i, const struct volume *v)
 	const struct archive *a = r->archive;
 
 	if (s->kind != VOLUME_CHANGES) {
-		if (differ(s->id, r->last.id)) {
+		if (differ(s->id, r->last.id) && s->from != r->last.id) {
 			err_set(0, "'%s' is a backup of another store",
 				v->pack->path);
 			note_break(r);
@@ -596,6 +596,53 @@ static int find_position(const struct timeline *t, struct archive *a,
 		      "the store has had this position more than once", out);
 }
 
+/* A base that pruning wrote has the number of its last changes, and only their
+ * last state. */
+static int find_file(const struct timeline *t, const struct archive *a,
+		     struct moment at, struct point *out)
+{
+	if (at.time_ms != 0)
+		out->version = at.version;
+	for (const struct period *p = t->periods; p < t->periods + t->count;
+	     p++)
+		for (size_t i = p->base; i < p->end && out->version >= p->from;
+		     i++) {
+			if (a->members[i].number != at.value)
+				continue;
+			out->period = p;
+			out->last = i;
+			out->time_ms =
+				at.time_ms != 0
+					? at.time_ms
+					: timeline_member(t, i)->until_ms;
+			return 0;
+		}
+	return err_set(KV_EDATA,
+		       "cannot restore " MOMENT_FILE_MARK "%" PRIu64
+		       ": '%s' does not have that state",
+		       at.value, a->dir);
+}
+
+struct moment timeline_pin(const struct archive *a, const struct point *p)
+{
+	return (struct moment){MOMENT_FILE, a->members[p->last].number,
+			       p->version, MAX(p->time_ms, 1)};
+}
+
+void timeline_name_latest(const struct timeline *t, const struct archive *a,
+			  char text[TIME_TEXT_MAX])
+{
+	const struct period *last = &t->periods[t->count - 1];
+	const struct moment at = {.kind = MOMENT_POSITION, .value = last->to};
+	bool is_unique = !last->is_full;
+
+	for (const struct period *p = t->periods; p != last; p++)
+		is_unique &= compare(at, p) != 0;
+	snprintf(text, TIME_TEXT_MAX, "%s%" PRIu64,
+		 is_unique ? "" : MOMENT_FILE_MARK,
+		 is_unique ? last->to : a->members[last->end - 1].number);
+}
+
 int timeline_find(const struct timeline *t, struct archive *a, struct moment at,
 		  struct point *out)
 {
@@ -608,6 +655,8 @@ int timeline_find(const struct timeline *t, struct archive *a, struct moment at,
 		return find_time(t, a, at, out);
 	if (at.kind == MOMENT_POSITION)
 		return find_position(t, a, at, out);
+	if (at.kind == MOMENT_FILE)
+		return find_file(t, a, at, out);
 	out->period = &t->periods[t->count - 1];
 	out->last = out->period->end - 1;
 	out->time_ms = out->period->until_ms;

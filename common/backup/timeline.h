@@ -75,6 +75,14 @@ struct point {
 MUST_CHECK int timeline_find(const struct timeline *t, struct archive *a,
 			     struct moment at, struct point *out);
 
+/* The moment that keeps meaning this state when the archive grows. */
+struct moment timeline_pin(const struct archive *a, const struct point *p);
+
+/* What --at takes for the latest state: its position, unless that is ambiguous.
+ */
+void timeline_name_latest(const struct timeline *t, const struct archive *a,
+			  char text[TIME_TEXT_MAX]);
+
 /* Adds the runs of that state to the merger. */
 MUST_CHECK int timeline_merge(struct archive *a, const struct point *p,
 			      struct merger *m);

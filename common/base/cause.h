@@ -26,6 +26,7 @@ enum cause {
 	CAUSE_CERT_EXPIRED,
 	CAUSE_NOT_JSON,
 	CAUSE_BAD_ELEMENT, /* of a vector or collection in JSON */
+	CAUSE_OTHER_STORE, /* an archive is not that of this store */
 	CAUSE_NOT_RECORD,  /* a JSON object has other members than a record */
 };
 

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/text.h"
 #include "cli/database.h"
 #include "cli/lines.h"
 #include "client/client.h"
@@ -32,6 +33,8 @@ int print_open(struct printer *p, const struct kv_options *where)
 
 	if (r == 0 && client_blocks_writers(p->db))
 		out_hold(&p->out);
+	if (r == 0 && p->has_bom)
+		buf_append_str(&p->out.buf, TEXT_BOM);
 	if (r == 0 && p->format >= RECORD_CSV)
 		buf_append_str(&p->out.buf,
 			       p->keys_only ? "key\n" : "key,value\n");

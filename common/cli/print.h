@@ -21,6 +21,7 @@ struct printer {
 	enum record_format format;
 	unsigned scan_flags; /* SCAN_DATABASE_0; with keys_only, SCAN_DAMAGED */
 	bool keys_only, values_only;
+	bool has_bom;		/* before the header of CSV */
 	bool counts_only;	/* with keys_only: nothing is printed */
 	bool hides_database;	/* lines show keys by their names in it */
 	bool opens_lazily;	/* a read comes before any output */

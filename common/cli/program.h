@@ -137,6 +137,7 @@ static inline int program_become(char *const *argv, int input,
 	if (e == EACCES && strchr(argv[0], '/') == NULL &&
 	    !program_is_on_path(argv[0]))
 		e = ENOENT;
+	signal(SIGTTOU, SIG_IGN); /* its parent may be waiting in vfork() */
 	err_sys(e, "cannot run '%s'", argv[0]);
 	program_complain();
 	errno = e;

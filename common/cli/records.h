@@ -36,7 +36,7 @@ enum record_format {
 
 /* The options that were given. */
 struct record_choice {
-	bool json, null, csv, exact;
+	bool json, null, csv, exact, bom;
 };
 
 /* 0, or KV_EUSAGE if they conflict. */

@@ -469,6 +469,8 @@ int record_choose_format(const struct record_choice *c, enum record_format *out)
 					"exclusive");
 	if (c->exact && !c->csv)
 		return err_set(KV_EUSAGE, "--exact requires --csv");
+	if (c->bom && !c->csv)
+		return err_set(KV_EUSAGE, "--bom requires --csv");
 	*out = c->json	  ? RECORD_JSON
 	       : c->null  ? RECORD_NUL
 	       : c->exact ? RECORD_CSV_EXACT

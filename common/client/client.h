@@ -113,17 +113,26 @@ int client_follow_exact(kv *db, const char *after, uint64_t goal,
  * in txn/query.h, and absent if their data are NULL. */
 struct client_search {
 	const struct kv_search *options; /* may be NULL */
-	struct slice text, near, field, sort, count_by, sum;
+	struct slice text, near, field, sort, count_by, sum, summaries;
 	const char *const *where;
 	size_t nwhere;
 	uint32_t alternatives;
 	bool similar;
 	kv_group_fn *on_group; /* takes the place of `fn`, with `count_by` */
 	kv_sum_fn *on_sum;     /* takes the place of both, with `sum` */
+	/* Takes the place of all, where search_has_rows(). */
+	int (*on_row)(void *arg, struct slice cells);
 	/* If there are hits, it gets them before `fn` until it returns 1, and
 	 * then NULL. Its result for that ends the search, unless it is 0. */
 	kv_hit_fn *preview;
 };
+
+static inline bool client_search_groups(const struct client_search *what)
+{
+	return what->count_by.data != NULL || what->sum.data != NULL ||
+	       what->summaries.data != NULL;
+}
+
 int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		  void *arg, uint64_t *total);
 

@@ -376,6 +376,20 @@ static int insist(kv *db, const struct client_lock *lock, struct release *how)
 	return passes(r) ? KV_EUNREACHABLE : r; /* err_text() says more */
 }
 
+int lock_write(kv *db, const struct client_lock *lock, struct request *req)
+{
+	uint64_t until = lock_clock_ms() + client_timeout_ms(db);
+	struct reply reply;
+	int r;
+
+	req->lock = lock->name;
+	req->token = lock->token;
+	while (passes(r = client_ask(db, req, &reply)) &&
+	       lock_clock_ms() < until)
+		poll(NULL, 0, PAUSE_MS);
+	return r;
+}
+
 int lock_leave_after(kv *db, const struct client_lock *lock, uint64_t ms)
 {
 	struct release how = {.change.key = lock->name, .pause_ms = ms};

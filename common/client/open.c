@@ -25,6 +25,7 @@
 #include "proto/json/json.h"
 #include "store/store.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
@@ -461,4 +462,30 @@ int open_tell_others(const struct kv_options *o)
 			    "cannot set KV_ADDR or KV_DIR for the command");
 	free(text);
 	return r;
+}
+
+/* Opening a directory that is no store may leave the lock file there. */
+static int is_content(const struct dirent *e)
+{
+	return strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+	       strcmp(e->d_name, "lock") != 0 && !fs_is_volume_entry(e->d_name);
+}
+
+bool open_is_new_store(const struct kv_options *o)
+{
+	const char *dir = open_named_dir(o);
+	struct dirent **entries;
+	char path[PATH_MAX];
+	int n;
+
+	if (dir == NULL)
+		return false;
+	snprintf(path, sizeof(path), "%s", dir);
+	n = scandir(dir, &entries, is_content, NULL);
+	if (n < 0)
+		return errno == ENOENT && access(dirname(path), W_OK) == 0;
+	for (int i = 0; i < n; i++)
+		free(entries[i]);
+	free(entries);
+	return n == 0;
 }

@@ -32,6 +32,10 @@ int open_create_parents(const struct kv_options *o);
  * Does not wait for its lock. False also for errors: kv_open() reports them. */
 bool open_finds_store(const struct kv_options *o);
 
+/* Whether that directory is empty or can be made, so a write would create it.
+ */
+bool open_is_new_store(const struct kv_options *o);
+
 /* Where the server is that *o names, as text for address_list_parse(), to be
  * freed; NULL if it is a directory that no server holds. KV_EUSAGE,
  * KV_ENOMEM or as embedded_find_server(). */

@@ -194,7 +194,8 @@ static bool may_repeat(const struct request *req)
 /* Its time grows with the store, not with its own size. */
 static bool may_take_long(const struct request *req)
 {
-	if (req->op == OP_DELETE || req->op == OP_BULK_SET)
+	if (req->op == OP_DELETE || req->op == OP_BULK_SET ||
+	    req->op == OP_RENAME)
 		return req->has_range || req->per_tag;
 	return req->op == OP_COUNT || req->op == OP_SCAN ||
 	       op_searches(req->op);

@@ -124,6 +124,12 @@ static int preview(const struct reply *reply, const struct client_search *what,
 	return what->preview(arg, NULL);
 }
 
+static bool wants_groups(const struct client_search *what)
+{
+	return what->on_group != NULL || what->on_sum != NULL ||
+	       what->on_row != NULL;
+}
+
 static int tell_groups(const struct reply *reply,
 		       const struct client_search *what, void *arg)
 {
@@ -135,8 +141,14 @@ static int tell_groups(const struct reply *reply,
 
 		if (hit->text == NULL || hit->text->group == SEARCH_GROUP_NONE)
 			return err_set(KV_EPROTO, "the reply has no groups");
+		if (hit->text->group == SEARCH_GROUP_ROW &&
+		    what->on_row != NULL) {
+			r = what->on_row(arg, hit->key);
+			continue;
+		}
 		sum = search_hit_sum(hit);
-		if ((sum.sum == NULL) != (what->sum.data == NULL))
+		if (hit->text->group == SEARCH_GROUP_ROW ||
+		    (sum.sum == NULL) != (what->sum.data == NULL))
 			return err_set(KV_EPROTO,
 				       "the reply has the wrong kind of group");
 		if (sum.sum != NULL && what->on_sum != NULL)
@@ -168,13 +180,15 @@ static int take_filters(struct search_query *q,
 			const struct client_search *what)
 {
 	bool is_text = json_is_text(what->sort) &&
-		       json_is_text(what->count_by) && json_is_text(what->sum);
+		       json_is_text(what->count_by) &&
+		       json_is_text(what->sum) && json_is_text(what->summaries);
 
 	if (what->nwhere > SEARCH_WHERE_MAX)
 		return search_refuse_conditions();
 	q->sort = what->sort;
 	q->count_by = what->count_by;
 	q->sum = what->sum;
+	q->summaries = what->summaries;
 	q->alternatives = what->alternatives;
 	for (; q->nwhere < what->nwhere; q->nwhere++) {
 		q->where[q->nwhere] = slice_str(what->where[q->nwhere]);
@@ -219,7 +233,7 @@ static int search(kv *db, struct search_query *q,
 		return r;
 	if (total != NULL)
 		*total = reply.count;
-	if (what->on_group != NULL || what->on_sum != NULL)
+	if (wants_groups(what))
 		r = tell_groups(&reply, what, arg);
 	else if (fn != NULL && (r = preview(&reply, what, arg)) == 0)
 		r = tell_all(&reply, fn, arg);
@@ -285,12 +299,16 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		q.any = s->any;
 		q.fuzzy = s->fuzzy;
 	}
-	if (fn == NULL && what->on_group == NULL && what->on_sum == NULL)
+	if (fn == NULL && !wants_groups(what))
 		q.limit = 0;
 	if (r == 0)
 		r = take_filters(&q, what);
 	if (r == 0)
 		r = search_check_query(&q);
+	if (r == 0 && what->on_row == NULL && search_has_rows(&q))
+		r = err_set(KV_EUSAGE,
+			    "this function counts by one whole member; quote a "
+			    "name that has a comma or parentheses");
 	if (r != 0)
 		return r;
 	return fn != NULL && total == NULL

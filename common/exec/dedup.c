@@ -106,7 +106,7 @@ static bool changes_keys(enum op op)
 {
 	return op == OP_SET || op == OP_DELETE || op == OP_BULK_SET ||
 	       op == OP_ADD || op == OP_APPEND || op == OP_PUSH ||
-	       op == OP_TOUCH;
+	       op == OP_TOUCH || op == OP_RENAME;
 }
 
 static bool depends_on_keys(int code)

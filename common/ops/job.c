@@ -14,6 +14,7 @@
 #include "ops/floor.h"
 #include "ops/job_result.h"
 #include "ops/ops.h"
+#include "txn/pace.h"
 #include "txn/strings.h"
 
 #include <inttypes.h>
@@ -415,4 +416,43 @@ int job_cancel(struct txn *t, struct slice name, uint64_t *cancelled)
 		r = job_state_delete(t, name);
 	*cancelled += exists || s.running;
 	return r != 0 ? r : coroutine_spend(1);
+}
+
+static bool check_unlocked(void *arg, struct slice lock)
+{
+	struct txn *t = arg;
+	struct slice name = slice_from(lock, strlen(LOCK_KEY_PREFIX));
+	char text[KEY_TEXT_MAX];
+	struct job_state s;
+	struct item job;
+
+	if (job_state_read(t, name, &s) &&
+	    job_find(t, name, &s, &job) == JOB_SAME)
+		t->failed = err_set(KV_ECONDITION,
+				    "'%s' is a job that is running, delayed or "
+				    "in its backoff: wait for it, or cancel it",
+				    key_text(name, text));
+	return t->failed == 0 && !txn_pace(t, 1);
+}
+
+int job_check_idle(struct txn *t, struct slice name, bool is_prefix)
+{
+	size_t len = strlen(LOCK_KEY_PREFIX);
+	char *key = txn_alloc(t, len + name.len);
+	const struct range locks = {.prefix = slice_of(key, len + name.len)};
+	struct txn_access before;
+	int r = 0;
+
+	if (key == NULL)
+		return txn_no_memory();
+	if (name.len > LOCK_NAME_MAX)
+		return 0;
+	memcpy(mempcpy(key, LOCK_KEY_PREFIX, len), name.data, name.len);
+	before = txn_unrestrict(t, true);
+	if (is_prefix)
+		r = txn_scan(t, &locks, slice_of(NULL, 0), check_unlocked, t);
+	else if (txn_get(t, locks.prefix, &(struct item){0}))
+		(void)check_unlocked(t, locks.prefix);
+	txn_restrict(t, before);
+	return r != 0 ? r : t->failed;
 }

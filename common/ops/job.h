@@ -96,6 +96,10 @@ int job_store_result(struct txn *t, const struct request *req,
  * either. This one does check the rights. */
 int job_cancel(struct txn *t, struct slice name, uint64_t *cancelled);
 
+/* KV_ECONDITION if the job, or with `is_prefix` one below it, is running or has
+ * to wait. Under another key it would start at once. */
+int job_check_idle(struct txn *t, struct slice name, bool is_prefix);
+
 /* ---- listing: job_list.c ---- */
 
 /* The most names in one reply. */

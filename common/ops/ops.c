@@ -404,6 +404,7 @@ const struct operation operations[] = {
 	[OP_INFO] = {op_info, REACH_ALL, {.reads_only = true, .local = true}},
 	[OP_COMMAND] = {command, REACH_ALL, {0}},
 	[OP_CLUSTER] = {refuse, REACH_NOTHING, {0}},
+	[OP_RENAME] = {op_rename, REACH_KEYS, {0}},
 };
 
 const struct traits renewal_traits = {.looks_up = true, .repeats = true};

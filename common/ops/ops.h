@@ -144,6 +144,9 @@ int push_check_count(struct slice prefix, size_t n, bool delayed);
 struct slice push_key(struct slice made, size_t i, size_t n, char *key);
 /* reply.made is the key, or what the keys of several jobs begin with. */
 int op_push(struct txn *t, const struct request *req, struct reply *reply);
+
+/* KV_ECONDITION: a new key exists, or an old one is a job that is locked. */
+int op_rename(struct txn *t, const struct request *req, struct reply *reply);
 int op_scan(struct txn *t, const struct request *req, struct reply *reply);
 int op_scan_level(struct txn *t, const struct request *req,
 		  struct reply *reply);

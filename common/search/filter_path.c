@@ -30,27 +30,35 @@ static uint64_t members_at(struct where_word path)
 			: 0);
 }
 
-static uint64_t members_in_text(struct slice text)
+static uint64_t members_in(const struct where_list *list)
 {
-	struct where_word path;
+	uint64_t bits = 0;
 
-	return text.data != NULL && where_parse_path(text, &path) == 0
-		       ? members_at(path)
-		       : 0;
+	for (size_t i = 0; i < list->n; i++)
+		bits |= members_at(list->items[i].path);
+	return bits;
 }
 
 /* What an index needs for the query; 0: it would read every value anyway. */
 static uint64_t members_of(const struct search_query *q)
 {
 	struct where_order order = {0};
-	uint64_t bits = members_in_text(q->count_by) | members_in_text(q->sum);
+	struct where_list by, summaries;
+	bool narrows = false;
 	struct where w;
+	uint64_t bits;
 
-	if (q->nwhere == 0 && q->sum.data != NULL)
+	if (search_parse_groups(q, &by, &summaries) != 0)
 		return 0;
+	bits = members_in(&by) | members_in(&summaries);
 	for (size_t i = 0; i < q->nwhere; i++)
-		if (where_parse(q->where[i], &w) == 0)
+		if (where_parse(q->where[i], &w) == 0) {
 			bits |= members_at(w.path);
+			narrows |= !where_is_pattern(w.op);
+		}
+	if (!narrows &&
+	    (q->nwhere != 0 || summaries.n != 0 || search_has_rows(q)))
+		return 0;
 	if (!search_is_in_key_order(q) && q->sort.data != NULL &&
 	    where_parse_order(q->sort, &order) == 0)
 		for (size_t i = 0; i < order.n; i++)

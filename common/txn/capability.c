@@ -42,6 +42,7 @@ static int check_op(const struct capabilities *c, const struct request *req)
 	case OP_ADD:
 	case OP_APPEND:
 	case OP_PUSH:
+	case OP_RENAME:
 		return capability_check(c, CAN_CONDITION);
 	case OP_FOLLOW:
 		return capability_check(c, CAN_FOLLOW);

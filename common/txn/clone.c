@@ -50,7 +50,7 @@ static void copy_slices(struct copier *c, struct clone *clone)
 		&clone->search.mark, &clone->search.unmark,
 		&clone->search.near, &clone->search.field,
 		&clone->search.sort, &clone->search.count_by,
-		&clone->search.sum,
+		&clone->search.sum,  &clone->search.summaries,
 	};
 
 	c->used = c->raw.len;

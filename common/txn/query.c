@@ -3,6 +3,7 @@
  */
 #include "txn/query.h"
 
+#include "base/algo/varint.h"
 #include "txn/vector.h"
 #include "txn/where.h"
 
@@ -17,6 +18,48 @@ bool search_text_has_changed(const struct search_text *text)
 {
 	return text != NULL && text->checksum != 0 &&
 	       text->checksum != XXH3_64bits(text->value.data, text->value.len);
+}
+
+void search_cell_append(struct buf *row, struct search_cell cell)
+{
+	varint_append(row, cell.text.len << 2 | cell.kind);
+	buf_append_slice(row, cell.text);
+}
+
+bool search_cell_take(struct slice *row, struct search_cell *cell)
+{
+	uint64_t head;
+
+	if (!varint_take(row, &head) || head >> 2 > row->len)
+		return false;
+	*cell = (struct search_cell){head & 3, slice_of(row->data, head >> 2)};
+	*row = slice_from(*row, cell->text.len);
+	return true;
+}
+
+int search_parse_groups(const struct search_query *q, struct where_list *by,
+			struct where_list *summaries)
+{
+	int r = where_parse_groups(q->count_by, by);
+
+	if (r != 0 || q->sum.data == NULL)
+		return r != 0 ? r
+			      : where_parse_summaries(q->summaries, summaries);
+	if (q->summaries.data != NULL)
+		return err_set(KV_EUSAGE,
+			       "give either a sum or a list of summaries");
+	summaries->n = 1;
+	summaries->items[0].function = WHERE_SUM;
+	return where_parse_path(q->sum, &summaries->items[0].path);
+}
+
+bool search_has_rows(const struct search_query *q)
+{
+	struct where_list by;
+
+	return q->summaries.data != NULL ||
+	       (where_parse_groups(q->count_by, &by) == 0 && by.n != 0 &&
+		(by.n > 1 || by.items[0].function != WHERE_PLAIN));
 }
 
 static int check_field(const struct search_query *q)
@@ -47,10 +90,9 @@ static int check_near(const struct search_query *q)
 
 static int check_order(const struct search_query *q)
 {
-	bool sums = q->sum.data != NULL;
+	bool sums = q->sum.data != NULL || q->summaries.data != NULL;
+	struct where_list by, summaries;
 	struct where_order order;
-	struct where_word path;
-	int r;
 
 	if (q->kind != SEARCH_WORDS)
 		return err_set(KV_EUSAGE, "a similarity search cannot be %s",
@@ -62,11 +104,10 @@ static int check_order(const struct search_query *q)
 		return err_set(KV_EUSAGE,
 			       "%s cannot be combined with sorting, values or "
 			       "snippets",
-			       sums ? "a sum" : "counting by a member");
-	r = sums ? where_parse_path(q->sum, &path) : 0;
-	return r == 0 && q->count_by.data != NULL
-		       ? where_parse_path(q->count_by, &path)
-		       : r;
+			       q->summaries.data != NULL ? "a summary"
+			       : sums			 ? "a sum"
+				      : "counting by a member");
+	return search_parse_groups(q, &by, &summaries);
 }
 
 bool search_is_in_key_order(const struct search_query *q)

@@ -83,6 +83,8 @@ struct search_query {
 	 * groups. With these or with conditions, a text that is empty or "*"
 	 * matches every value, in the order of the keys. */
 	struct slice sort, count_by, sum;
+	/* Instead of `sum`: a struct where_list. See search_has_rows(). */
+	struct slice summaries;
 	struct slice prefix;	     /* only keys that begin with it */
 	const struct rights *rights; /* only keys that may be read; NULL: all */
 	/* Hits from `offset` on, at most `limit`. 0: none, only `total`. */
@@ -115,8 +117,18 @@ static inline bool search_is_alternative(const struct search_query *q, size_t i)
 
 static inline bool search_groups(const struct search_query *q)
 {
-	return q->count_by.data != NULL || q->sum.data != NULL;
+	return q->count_by.data != NULL || q->sum.data != NULL ||
+	       q->summaries.data != NULL;
 }
+
+/* Whether its groups are SEARCH_GROUP_ROW: it has summaries, or counts by
+ * several members or by part of a date. */
+bool search_has_rows(const struct search_query *q);
+
+/* What the groups of a checked query are made by, and what each gets. */
+struct where_list;
+int search_parse_groups(const struct search_query *q, struct where_list *by,
+			struct where_list *summaries);
 
 static inline bool search_filters(const struct search_query *q)
 {
@@ -163,7 +175,19 @@ enum search_group {
 	SEARCH_GROUP_STRING,  /* without quotes or escapes */
 	SEARCH_GROUP_LITERAL, /* a number, true, false or null, as JSON */
 	SEARCH_GROUP_ALL,     /* of a sum without count_by; the key is empty */
+	/* The key is cells: the group's values, its count, and its summaries.
+	 */
+	SEARCH_GROUP_ROW,
 };
+
+struct search_cell {
+	enum search_cell_kind { CELL_MISSING, CELL_LITERAL, CELL_STRING } kind;
+	struct slice text; /* as the key of such a group */
+};
+
+void search_cell_append(struct buf *row, struct search_cell cell);
+/* False: there is no further one. */
+bool search_cell_take(struct slice *row, struct search_cell *cell);
 
 /* What was asked for besides the key; else the data are NULL. */
 struct search_text {

@@ -50,6 +50,10 @@ enum op {
 	OP_SEARCH_EMBEDDING, /* search, of another kind */
 	OP_COMMAND,	     /* call, out: see txn.h */
 	OP_CLUSTER,	     /* order */
+	/* The keys of changes[0] and changes[1], which may have KV_IF_ABSENT.
+	 * With has_range they are prefixes, and the first is also range.prefix.
+	 */
+	OP_RENAME,
 };
 
 /* What an administrator asks of a cluster; see kv-protocol(7). */
@@ -545,12 +549,12 @@ struct reply {
 	 * the position; there is a cursor if one can go on there. */
 	uint64_t version;
 	union {
-		/* count; delete, touch: how many existed; bulk_set: how many
-		 * were stored or deleted or, with KV_ECONDITION, the place in
-		 * changes of the one that it is about; append: bytes that the
-		 * value has now; search: all that match; take: how often the
-		 * job was taken before, and not done; locks: the wall clock,
-		 * for the coordinator */
+		/* count; delete, touch, rename: how many existed; bulk_set: how
+		 * many were stored or deleted or, with KV_ECONDITION, the place
+		 * in changes of the one that it is about; append: bytes that
+		 * the value has now; search: all that match; take: how often
+		 * the job was taken before, and not done; locks: the wall
+		 * clock, for the coordinator */
 		uint64_t count;
 		int64_t sum; /* add: the value now */
 	};

@@ -296,7 +296,8 @@ static inline bool request_is_bulk(const struct request *req)
 	if (req->op == OP_COMMAND)
 		return req->call->bulk_words != 0;
 	return req->op == OP_SET || req->op == OP_BULK_SET ||
-	       req->op == OP_DELETE || req->op == OP_PUSH;
+	       req->op == OP_DELETE || req->op == OP_PUSH ||
+	       req->op == OP_RENAME;
 }
 
 static inline bool request_may_rerun(const struct request *req)

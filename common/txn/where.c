@@ -8,7 +8,7 @@
 
 #include "txn/request.h"
 
-#define OPERATORS "=!<>"
+#define OPERATORS "=!<>~"
 
 /* The offset of the first byte that is in the set, or the length. */
 static size_t find_any(struct slice text, const char *set)
@@ -63,9 +63,9 @@ static enum where_op take_operator(struct slice *rest)
 	static const struct {
 		const char *token;
 		enum where_op op;
-	} table[] = {{"==", WHERE_EQ}, {"=", WHERE_EQ},	 {"!=", WHERE_NE},
-		     {"<=", WHERE_LE}, {">=", WHERE_GE}, {"<", WHERE_LT},
-		     {">", WHERE_GT}};
+	} table[] = {{"==", WHERE_EQ}, {"=", WHERE_EQ},	  {"!=", WHERE_NE},
+		     {"<=", WHERE_LE}, {">=", WHERE_GE},  {"<", WHERE_LT},
+		     {">", WHERE_GT},  {"~", WHERE_LIKE}, {"!~", WHERE_UNLIKE}};
 
 	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++)
 		if (accept(rest, table[i].token))
@@ -145,34 +145,37 @@ static bool has_second_operator(const struct where *w)
 {
 	struct slice rest = w->operand.text;
 
-	if (w->op < WHERE_LT)
+	if (w->op <= WHERE_NE)
 		rest = slice_from(rest, find_any(rest, WHITE_SPACE));
 	return w->operand.quote == 0 && find_any(rest, "=<>") != rest.len;
 }
 
 static const char *take_operand(struct slice rest, struct where *w)
 {
-	if (rest.len == 0 && w->op >= WHERE_LT)
+	if (rest.len == 0 && w->op > WHERE_NE)
 		return "the value is missing";
 	if (rest.len != 0 && byte_is_among(rest.data[0], "=<>~"))
-		return "the operators are =, !=, <, <=, > and >=; quote a "
+		return "the operators are =, !=, ~, !~, <, <=, > and >=; quote "
+		       "a "
 		       "value that begins like one";
 	if (!take_word(&rest, "", &w->operand))
 		return "a quote is not closed";
+	if (where_is_pattern(w->op) && w->operand.text.len > WHERE_PATTERN_MAX)
+		return "a pattern has at most 1024 bytes";
 	if (has_second_operator(w))
 		return "it has two operators; give each comparison as its own "
 		       "condition, or quote the value";
 	return rest.len != 0 ? "there is text after the quoted value" : NULL;
 }
 
-/* As in "a is null" or a~x. */
+/* As in "a is null". */
 static bool is_phrase(struct slice path)
 {
 	while (path.data != NULL) {
 		struct where_word name = where_take_name(&path);
 
 		if (name.quote == 0 &&
-		    find_any(name.text, WHITE_SPACE "~") != name.text.len)
+		    find_any(name.text, WHITE_SPACE) != name.text.len)
 			return true;
 	}
 	return false;
@@ -190,6 +193,7 @@ static const char *take_condition(struct slice rest, struct where *w)
 		return take_operand(rest, w);
 	if (rest.len != 0 || (w->path.quote == 0 && is_phrase(w->path.text)))
 		return "expected PATH, !PATH, or PATH and a value with =, !=, "
+		       "~, !~, "
 		       "<, <=, > or >= between them";
 	return NULL;
 }
@@ -213,6 +217,21 @@ int where_parse(struct slice text, struct where *out)
 		      text.len <= WHERE_BYTES_MAX
 			      ? take_condition(trimmed(text), out)
 			      : NULL);
+}
+
+int where_parse_assignment(struct slice text, struct where *out)
+{
+	struct slice rest = trimmed(text);
+	const char *wrong = take_path(&rest, ".=", &out->path);
+
+	out->op = WHERE_EQ;
+	if (wrong == NULL && !accept(&rest, "="))
+		wrong = "expected PATH=VALUE";
+	if (wrong == NULL && !take_word(&rest, "", &out->operand))
+		wrong = "a quote is not closed";
+	if (wrong == NULL && rest.len != 0)
+		wrong = "there is text after the quoted value";
+	return report("assignment", text, wrong);
 }
 
 int where_parse_path(struct slice text, struct where_word *path)
@@ -257,6 +276,114 @@ int where_parse_order(struct slice text, struct where_order *order)
 	return report("path", text, wrong);
 }
 
+const char *where_function_name(enum where_function function)
+{
+	static const char *const names[] = {"",	   "year", "month", "day",
+					    "sum", "avg",  "min",   "max"};
+
+	return names[function];
+}
+
+/* WHERE_PLAIN: it begins with none from `first` to `last`. */
+static enum where_function take_function(struct slice *rest,
+					 enum where_function first,
+					 enum where_function last)
+{
+	for (enum where_function f = first; f <= last; f++) {
+		struct slice after = *rest,
+			     name = slice_str(where_function_name(f));
+
+		if (!slice_has_prefix(after, name))
+			continue;
+		after = slice_from(after, name.len);
+		if (accept(&after, "(")) {
+			*rest = after;
+			return f;
+		}
+	}
+	return WHERE_PLAIN;
+}
+
+/* The parenthesis that ends a function's path, whose names may have some too.
+ */
+static size_t find_closing(struct slice text)
+{
+	size_t at = 0;
+
+	for (unsigned depth = 1; at < text.len; at++) {
+		struct slice rest = slice_from(text, at);
+		struct where_word name;
+
+		if ((at == 0 || text.data[at - 1] == '.') &&
+		    byte_is_among(*rest.data, "\"'") &&
+		    take_word(&rest, "", &name)) {
+			at = text.len - rest.len - 1;
+			continue;
+		}
+		depth += text.data[at] == '(';
+		if (text.data[at] == ')' && --depth == 0)
+			break;
+	}
+	return at;
+}
+
+static const char *take_item(struct slice *rest, struct where_item *item)
+{
+	struct slice inside;
+	const char *wrong;
+
+	if (item->function == WHERE_PLAIN)
+		return take_path(rest, ".,", &item->path);
+	inside = slice_of(rest->data, find_closing(*rest));
+	*rest = slice_from(*rest, inside.len);
+	wrong = take_path(&inside, ".", &item->path);
+	if (wrong == NULL && inside.len != 0)
+		wrong = "there is text after the quoted path";
+	return accept(rest, ")") ? wrong : "a parenthesis is not closed";
+}
+
+static int parse_list(struct slice text, bool summarises,
+		      struct where_list *list)
+{
+	struct slice rest = text;
+	const char *wrong = NULL;
+
+	for (list->n = 0; text.data != NULL && text.len <= WHERE_BYTES_MAX &&
+			  wrong == NULL;) {
+		struct where_item *item = &list->items[list->n];
+
+		if (list->n++ == WHERE_ORDER_MAX)
+			return err_set(KV_ETOOBIG,
+				       "too many %s: the limit is %u",
+				       summarises ? "summaries"
+						  : "members to count by",
+				       WHERE_ORDER_MAX);
+		item->function =
+			summarises
+				? take_function(&rest, WHERE_SUM, WHERE_MAX)
+				: take_function(&rest, WHERE_YEAR, WHERE_DAY);
+		wrong = summarises && item->function == WHERE_PLAIN
+				? "expected sum(PATH), avg(PATH), min(PATH) or "
+				  "max(PATH)"
+				: take_item(&rest, item);
+		if (wrong != NULL || rest.len == 0)
+			break;
+		if (!accept(&rest, ","))
+			wrong = "there is text after the path";
+	}
+	return report("path", text, wrong);
+}
+
+int where_parse_groups(struct slice text, struct where_list *list)
+{
+	return parse_list(text, false, list);
+}
+
+int where_parse_summaries(struct slice text, struct where_list *list)
+{
+	return parse_list(text, true, list);
+}
+
 bool where_was_meant(struct slice query)
 {
 	struct slice rest = trimmed(query);
@@ -270,7 +397,7 @@ bool where_was_meant(struct slice query)
 	if (negative)
 		return digits != 0 && digits == rest.len;
 	/* Not <div>, =SUM(A1), or a quotation in a mail. */
-	return op != WHERE_EXISTS && rest.len != 0 &&
+	return op != WHERE_EXISTS && !where_is_pattern(op) && rest.len != 0 &&
 	       ((digits != 0 && find_any(rest, ">") == rest.len) ||
 		find_any(rest, WHITE_SPACE ">(") == rest.len);
 }

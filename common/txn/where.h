@@ -1,7 +1,7 @@
 /*
  * where.h - the syntax of a search's conditions; kv-query(7) has their meaning.
  *
- *	PATH OPERATOR OPERAND	with = (or ==), !=, <, <=, > or >=
+ *	PATH OPERATOR OPERAND	with = (or ==), !=, ~, !~, <, <=, > or >=
  *	PATH			the member exists
  *	!PATH			it does not
  *
@@ -16,13 +16,17 @@
 
 /* Bytes of a condition, or of a path to sort or count by. */
 #define WHERE_BYTES_MAX 65536u
-#define WHERE_ORDER_MAX 32u
+#define WHERE_ORDER_MAX 32u /* also of a where_list */
+/* Matching takes up to this many steps for each character. */
+#define WHERE_PATTERN_MAX 1024u
 
 enum where_op {
 	WHERE_EXISTS,
 	WHERE_MISSING,
 	WHERE_EQ,
 	WHERE_NE,
+	WHERE_LIKE,
+	WHERE_UNLIKE,
 	WHERE_LT,
 	WHERE_LE,
 	WHERE_GT,
@@ -54,10 +58,43 @@ struct where_order {
 	} keys[WHERE_ORDER_MAX];
 };
 
+static inline bool where_is_pattern(enum where_op op)
+{
+	return op == WHERE_LIKE || op == WHERE_UNLIKE;
+}
+
+enum where_function {
+	WHERE_PLAIN,
+	WHERE_YEAR,
+	WHERE_MONTH,
+	WHERE_DAY,
+	WHERE_SUM,
+	WHERE_AVG,
+	WHERE_MIN,
+	WHERE_MAX,
+};
+
+const char *where_function_name(enum where_function function);
+
+/* Paths between commas, each perhaps as FUNCTION(PATH). */
+struct where_list {
+	size_t n;
+	struct where_item {
+		struct where_word path;
+		enum where_function function;
+	} items[WHERE_ORDER_MAX];
+};
+
 /* These return KV_EUSAGE or KV_ETOOBIG. The results point into the text. */
 int where_parse(struct slice text, struct where *out);
+/* PATH=VALUE, as an equality whose value may be any text. */
+int where_parse_assignment(struct slice text, struct where *out);
 int where_parse_path(struct slice text, struct where_word *path);
 int where_parse_order(struct slice text, struct where_order *order);
+/* Paths or parts of dates; and sum(), avg(), min() or max() of paths. Data that
+ * are NULL make an empty list. */
+int where_parse_groups(struct slice text, struct where_list *list);
+int where_parse_summaries(struct slice text, struct where_list *list);
 
 /* Takes a name and its dot from the text of a path that has quoted names.
  * After the last name, rest->data is NULL. */

@@ -28,6 +28,8 @@ struct summary {
 	uint64_t kind;
 	uint64_t number; /* in the archive */
 	uint64_t id;	 /* of the store; 0: unknown */
+	/* A base or full backup has in `from` the ID of the store that its own
+	 * was restored from, if it is the first of that one; or 0. */
 	uint64_t from, from_stamp;
 	struct feed_position to;
 	uint64_t first;	   /* its earliest time, in seconds; 0: no commits */

@@ -47,7 +47,7 @@ static size_t restore(struct sim_run *run, bool latest)
 {
 	struct sim_archiver *a = &run->documents->archiver;
 	struct merger m = archive_merger(&a->archive, a->archive.spool_dir);
-	struct moment at = {MOMENT_LATEST, 0};
+	struct moment at = {.kind = MOMENT_LATEST};
 	struct timeline t = {0};
 	struct point p = {0};
 	struct sim_restoration to = {
@@ -61,8 +61,9 @@ static size_t restore(struct sim_run *run, bool latest)
 		const struct period *in =
 			&t.periods[sim_run_draw(run, t.count)];
 
-		at = (struct moment){MOMENT_POSITION,
-				     sim_between(run->net, in->from, in->to)};
+		at = (struct moment){
+			.kind = MOMENT_POSITION,
+			.value = sim_between(run->net, in->from, in->to)};
 	}
 	if (r == 0)
 		r = timeline_find(&t, &a->archive, at, &p);

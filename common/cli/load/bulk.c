@@ -13,6 +13,7 @@
 #include "cli/load/replace.h"
 #include "cli/load/replay.h"
 #include "cli/load/restore.h"
+#include "cli/load/unchanged.h"
 #include "cli/progress.h"
 #include "client/client.h"
 #include "client/open.h"
@@ -337,7 +338,11 @@ static int store_batch(struct load *l, bool is_last)
 	}
 	if (req.has_range && l->batch.count == 0)
 		req.op = OP_DELETE;
-	if (r == 0 && (req.nchanges != 0 || req.has_range))
+	if (r == 0 && req.nchanges != 0 &&
+	    l->options->input.format == INPUT_FOLDER)
+		r = unchanged_write(l->db, &req,
+				    l->options->chunk == 0 && !req.per_tag);
+	else if (r == 0 && (req.nchanges != 0 || req.has_range))
 		r = is_dump(l) ? restore_store(&l->restore, &req, &reply)
 			       : client_ask(l->db, &req, &reply);
 	if (r == 0)
@@ -547,8 +552,8 @@ static int load_checked(struct load *l)
 	return r != 0 ? r : load_all(l);
 }
 
-static int load_fd(const struct kv_options *where, int fd, const char *name,
-		   const struct bulk_options *options, uint64_t *count)
+int bulk_load_fd(const struct kv_options *where, int fd, const char *name,
+		 const struct bulk_options *options, uint64_t *count)
 {
 	struct load l = {.where = where, .options = options};
 	uint64_t size = fd >= 0 ? input_bytes_left(fd) : 0;
@@ -590,15 +595,15 @@ int bulk_load(const struct kv_options *where, const char *file,
 	int fd, r;
 
 	if (options->input.format == INPUT_REDIS)
-		return load_fd(where, -1, "Redis", options, count);
+		return bulk_load_fd(where, -1, "Redis", options, count);
 	if (file == NULL || (file[0] == '-' && file[1] == '\0'))
-		return load_fd(where, STDIN_FILENO, "standard input", options,
-			       count);
+		return bulk_load_fd(where, STDIN_FILENO, "standard input",
+				    options, count);
 	snprintf(name, sizeof(name), "'%s'", file);
 	fd = open(file, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return err_sys(errno, "cannot open %s", name);
-	r = load_fd(where, fd, name, options, count);
+	r = bulk_load_fd(where, fd, name, options, count);
 	close(fd);
 	return r;
 }

@@ -42,6 +42,8 @@ struct bulk_options {
  *
  * The keys of a Redis are stored in several writes as they are read.
  *
+ * Files of a folder that the store already has are not written again.
+ *
  * A change stream is replayed as it arrives: see replay.h.
  *
  * *count is the number of records that were stored or checked, or that of the
@@ -49,5 +51,8 @@ struct bulk_options {
  */
 int bulk_load(const struct kv_options *where, const char *file,
 	      const struct bulk_options *options, uint64_t *count);
+/* The same for input that is open; `name` is for messages. */
+int bulk_load_fd(const struct kv_options *where, int fd, const char *name,
+		 const struct bulk_options *options, uint64_t *count);
 
 #endif

@@ -7,17 +7,14 @@
 #include "base/err.h"
 #include "cli/records.h"
 #include "client/client.h"
-#include "fs/fs.h"
+#include "client/open.h"
 #include "ops/ops.h"
 #include "types/part.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 #include <xxhash.h>
 
 #define KEYS_AT_ONCE 256u
@@ -285,35 +282,6 @@ static void keep_last_of_each_key(struct comparison *c)
 	c->n = n;
 }
 
-/* Opening a directory that is no store may leave the lock file there. */
-static int is_content(const struct dirent *e)
-{
-	return strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
-	       strcmp(e->d_name, "lock") != 0 && !fs_is_volume_entry(e->d_name);
-}
-
-/* Whether the load would create the store. */
-static bool is_new_store(const struct kv_options *where)
-{
-	const char *dir = where->dir != NULL ? where->dir : getenv("KV_DIR");
-	const char *address = where->dir != NULL ? NULL : getenv("KV_ADDR");
-	struct dirent **entries;
-	char path[PATH_MAX];
-	int n;
-
-	if (where->address != NULL || (address != NULL && *address != '\0') ||
-	    dir == NULL || *dir == '\0')
-		return false;
-	snprintf(path, sizeof(path), "%s", dir);
-	n = scandir(dir, &entries, is_content, NULL);
-	if (n < 0)
-		return errno == ENOENT && access(dirname(path), W_OK) == 0;
-	for (int i = 0; i < n; i++)
-		free(entries[i]);
-	free(entries);
-	return n == 0;
-}
-
 int comparison_end_piece(struct comparison *c, bool is_last)
 {
 	struct kv_options where = *c->where;
@@ -321,7 +289,7 @@ int comparison_end_piece(struct comparison *c, bool is_last)
 
 	where.create = false;
 	where.read_only = true;
-	if (c->db == NULL && !is_new_store(&where) &&
+	if (c->db == NULL && !open_is_new_store(&where) &&
 	    (r = kv_open(&c->db, &where)) == 0 && client_blocks_writers(c->db))
 		out_hold(c->out);
 	for (size_t i = 0; i < c->n && r == 0; i += KEYS_AT_ONCE)

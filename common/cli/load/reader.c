@@ -7,6 +7,7 @@
 #include "cli/load/csv_layout.h"
 #include "cli/load/dumped.h"
 #include "cli/load/events.h"
+#include "cli/load/folder.h"
 #include "cli/load/guess.h"
 #include "cli/load/redis.h"
 #include "client/client.h"
@@ -18,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Among assignments, duplicates are looked for in this many keys at a time. */
@@ -50,6 +52,7 @@ static const struct {
 	[INPUT_DUMP] = {"dump", &format_dump, NULL},
 	[INPUT_CHANGES] = {"changes", &format_changes, NULL},
 	[INPUT_REDIS] = {NULL, &format_redis, NULL},
+	[INPUT_FOLDER] = {NULL, &format_folder, NULL},
 };
 
 struct reader {
@@ -83,7 +86,14 @@ void reader_choose_format(struct reader_options *o, const char *file)
 	bool has_columns = o->key_column != NULL || o->header != NULL ||
 			   o->types.n != 0 || o->has_skip_lines ||
 			   o->skip_rows.n != 0 || o->ragged || o->unquoted;
+	struct stat st;
 
+	if (!o->has_format && strcmp(file, "-") != 0 && stat(file, &st) == 0 &&
+	    S_ISDIR(st.st_mode)) {
+		o->format = INPUT_FOLDER;
+		o->folder = file;
+		return;
+	}
 	if (o->has_format || extension++ == NULL)
 		return;
 	o->named = NAMED_FORMAT;
@@ -168,7 +178,7 @@ static int recognise(struct reader *r)
 
 static int start(struct reader *r)
 {
-	int code = r->format != INPUT_NUL && r->format != INPUT_REDIS
+	int code = r->format != INPUT_NUL && r->format < INPUT_REDIS
 			   ? recognise(r)
 			   : 0;
 	size_t size = formats[r->format].parser->state_size;
@@ -224,7 +234,7 @@ static int add_hint(const struct reader *r, int code)
 	enum input_format guess;
 
 	if (code != KV_EDATA || r->source.records != 0 || reader_is_dump(r) ||
-	    r->format == INPUT_REDIS)
+	    r->format >= INPUT_REDIS)
 		return code;
 	guess = guess_format(text_start(&r->source.in));
 	if (guess == INPUT_JSON && r->format == INPUT_JSON &&
@@ -245,12 +255,12 @@ static int add_hint(const struct reader *r, int code)
 		       formats[guess].hint);
 }
 
-/* A dump has no duplicates, and a scan of Redis may repeat keys. */
+/* A dump or folder has no duplicates, and a scan of Redis may repeat keys. */
 static void check_duplicate(struct reader *r, const struct change *c)
 {
 	struct source *s = &r->source;
 
-	if (reader_is_dump(r) || r->format == INPUT_REDIS ||
+	if (reader_is_dump(r) || r->format >= INPUT_REDIS ||
 	    c->kind != CHANGE_SET || change_is_continued(c))
 		return;
 	if (s->seen.used == SEEN_MAX) {

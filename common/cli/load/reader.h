@@ -22,7 +22,8 @@ enum input_format {
 	INPUT_NUL,
 	INPUT_DUMP,
 	INPUT_CHANGES,
-	INPUT_REDIS, /* has no name for input_format_parse() */
+	INPUT_REDIS,  /* has no name for input_format_parse(), */
+	INPUT_FOLDER, /* nor has this */
 	INPUT_FORMATS,
 };
 
@@ -50,8 +51,10 @@ struct reader_options {
 	char delimiter;	      /* of CSV or `flattens`; or 0 */
 	bool unquoted;	      /* quotes in CSV are ordinary characters */
 	bool flattens;	      /* members of nested objects become keys */
-	const char *redis;    /* the address for INPUT_REDIS */
-	unsigned timeout_ms;  /* of that server */
+	const char *folder;   /* the directory for INPUT_FOLDER, */
+	const struct kv_options *store; /* and the store that is left out */
+	const char *redis;		/* the address for INPUT_REDIS */
+	unsigned timeout_ms;		/* of that server */
 	uint64_t *redis_keys; /* reader_result() stores their number there */
 	bool has_database;    /* keys go to that one instead of their own */
 	unsigned database;
@@ -61,7 +64,7 @@ struct reader_options {
 	void (*warn)(void);	       /* reports err_text(); or NULL */
 };
 
-/* Sets the format by the extension of `file`, if it is a known one. For .tsv
+/* Sets the format if `file` is a directory, or has a known extension. For .tsv
  * and .json, reader_open() then chooses by the contents. */
 void reader_choose_format(struct reader_options *o, const char *file);
 

@@ -27,6 +27,8 @@ int source_fail_at(const struct source *s, uint64_t line, int code,
 
 	if (s->options->format == INPUT_REDIS)
 		return err_set(code, "%s%s", label, what);
+	if (s->options->format == INPUT_FOLDER)
+		return err_set(code, "%s%s: %s", label, s->in.name, what);
 	return err_set(code, "%s%s %" PRIu64 " of %s: %s", label,
 		       s->options->format == INPUT_NUL ? "record" : "line",
 		       line, s->in.name, what);

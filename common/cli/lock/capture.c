@@ -14,6 +14,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -23,10 +24,8 @@
 #include <unistd.h>
 
 #define STREAMS 2U
-#define BLOCK 65536U
-/* After the command has exited, a child such as tee(1) has this long to close
- * the pipes. One that takes longer counts as a daemon. */
-#define LINGER_MS 1000U
+#define BLOCK \
+	65536U /* all that a pipe holds, so a read ends where a write did */
 
 struct captured_stream {
 	int pipe[2]; /* -1: closed */
@@ -110,6 +109,17 @@ static void keep_tail(struct capture *c, struct captured_stream *s,
 		memmove(tail->data, tail->data + tail->len - c->keep, c->keep);
 		tail->len = c->keep;
 	}
+}
+
+/* A pipe keeps a write of up to PIPE_BUF bytes apart from those of other jobs.
+ */
+static size_t whole_lines(const char *data, size_t len)
+{
+	const char *end = memrchr(data, '\n', MIN(len, PIPE_BUF));
+
+	if (end == NULL)
+		end = memchr(data, '\n', len);
+	return end != NULL && len > PIPE_BUF ? (size_t)(end + 1 - data) : len;
 }
 
 static void print(struct capture *c, struct captured_stream *s,
@@ -200,8 +210,9 @@ static void *copy(void *arg)
 	if (c->mode != CAPTURE_HOLD)
 		copy_until(c, UINT64_MAX, c->exited);
 	copy_until(c,
-		   c->mode == CAPTURE_HOLD ? UINT64_MAX
-					   : clock_monotonic_ms() + LINGER_MS,
+		   c->mode == CAPTURE_HOLD
+			   ? UINT64_MAX
+			   : clock_monotonic_ms() + CAPTURE_LINGER_MS,
 		   -1);
 	for (size_t i = 0; i < STREAMS; i++)
 		copy_unread(c, &c->streams[i]);
@@ -235,6 +246,7 @@ int capture_new(struct capture **out, enum capture_mode mode, size_t keep,
 
 		s->pipe[0] = s->pipe[1] = -1;
 		s->out.holds = mode == CAPTURE_GROUP;
+		s->out.piece = mode == CAPTURE_PASS ? whole_lines : NULL;
 		if (r == 0 && (i == 0 || mode != CAPTURE_HOLD) &&
 		    (c->exited < 0 || pipe2(s->pipe, O_CLOEXEC) != 0))
 			r = err_sys(errno, "cannot read the command's output");

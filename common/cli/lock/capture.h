@@ -13,6 +13,10 @@
 
 #include <pthread.h>
 
+/* After the command has exited, a child such as tee(1) has this long to close
+ * the pipes. One that takes longer counts as a daemon. */
+#define CAPTURE_LINGER_MS 1000U
+
 enum capture_mode {
 	CAPTURE_PASS,  /* prints both streams as they come */
 	CAPTURE_GROUP, /* prints them at the end; they wait in a spool */

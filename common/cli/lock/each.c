@@ -18,6 +18,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 
 /* ---- draining ---- */
 
@@ -100,38 +101,68 @@ static struct slice job_text(const struct each *each)
 	return job;
 }
 
-/* For the report. `why` stands for the messages of a command that never ran. */
-static int write_result(const struct each *each, const struct command *command,
-			int status, uint64_t started_ms, const char *why)
-{
-	struct client_queue *q = each->lock->queue;
-	struct job_result result = {
-		.key = each->lock->name,
-		.job = slice_of(q->value.data, q->value.len - 1),
-		.status = (unsigned)status,
-		.attempts = q->tries + 1,
-		.started_ms = started_ms,
-		.elapsed_ms = command->elapsed_ms,
-		.holder = each->lock->holder,
-		.output[1] = slice_str(why),
-	};
+/* What a job's result is made of, until it is reported. */
+struct attempt_record {
+	struct job_result result;
+	struct err_saved why; /* the command could not be given the job */
+};
 
+static int write_result(const struct each *each,
+			const struct job_result *result)
+{
+	struct buf *out = &each->lock->queue->result;
+
+	buf_clear(out);
+	job_result_write(out, result);
+	return buf_failed(out) ? err_no_memory("the job's result") : 0;
+}
+
+static int describe(const struct each *each, const struct command *command,
+		    int status, struct attempt_record *record)
+{
+	const struct client_queue *q = each->lock->queue;
+	struct job_result *result = &record->result;
+
+	result->key = each->lock->name;
+	result->job = slice_of(q->value.data, q->value.len - 1);
+	result->status = (unsigned)status;
+	result->attempts = q->tries + 1;
+	result->elapsed_ms = command->elapsed_ms;
+	result->holder = each->lock->holder;
+	result->output[1] = slice_str(record->why.text);
 	for (int i = 0; i < 2 && capture_is_done(command->capture); i++)
-		result.output[i] = capture_kept(
-			command->capture, STDOUT_FILENO + i, &result.truncated);
-	buf_clear(&q->result);
-	job_result_write(&q->result, &result);
-	return buf_failed(&q->result) ? err_no_memory("the job's result") : 0;
+		result->output[i] =
+			capture_kept(command->capture, STDOUT_FILENO + i,
+				     &result->truncated);
+	return write_result(each, result);
+}
+
+/* After a report: whether to repeat it with less output, for a server with a
+ * low limit. In the end the server writes the result itself. */
+static bool shortens(const struct each *each, struct job_result *result, int r)
+{
+	struct slice *output = result->output;
+
+	if (r != KV_ETOOBIG || each->lock->queue->result.len == 0)
+		return false;
+	buf_clear(&each->lock->queue->result);
+	if (output[0].len + output[1].len == 0)
+		return true;
+	result->truncated = true;
+	for (size_t i = 0, most = MAX(output[0].len, output[1].len) / 2; i < 2;
+	     i++)
+		if (output[i].len > most)
+			output[i] = slice_from(output[i], output[i].len - most);
+	return write_result(each, result) == 0;
 }
 
 /* A job that cannot be passed to the command has failed. An error ends the
  * worker, and is not the job's. */
 static int run_job(const struct each *each, kv *db, const struct guard *guard,
-		   struct command *command, int *status)
+		   struct command *command, struct attempt_record *record,
+		   int *status)
 {
-	uint64_t started_ms = clock_wall_ms();
 	char **argv = command->argv;
-	struct err_saved why = {0};
 	struct buf memory = {0};
 	int r = run_set_environment(each->lock);
 
@@ -145,14 +176,13 @@ static int run_job(const struct each *each, kv *db, const struct guard *guard,
 		*status = run_command(command, db, each->where, each->lock,
 				      guard);
 	} else {
-		err_save(&why);
+		err_save(&record->why);
 		program_complain();
 	}
 	command->argv = argv;
 	buf_release(&memory);
 	return each->lock->queue->results.len != 0
-		       ? write_result(each, command, *status, started_ms,
-				      why.text)
+		       ? describe(each, command, *status, record)
 		       : 0;
 }
 
@@ -190,7 +220,8 @@ static void announce(const struct each *each, const char *news)
 
 /* It asks for no next job yet, whose lease could expire while stderr blocks. */
 static int put_off(const struct each *each, kv *db,
-		   const struct command *command, int status)
+		   const struct command *command, struct job_result *result,
+		   int status)
 {
 	const struct client_queue *q = each->lock->queue;
 	uint64_t attempt = q->tries + 1;
@@ -199,9 +230,12 @@ static int put_off(const struct each *each, kv *db,
 						    news[sizeof(next) + 64];
 	bool gives_up = each->gives_up_on[(uint8_t)status];
 	struct slice dead = {0};
-	int r = lock_fail_job(db, each->lock, (uint8_t)status, gives_up,
-			      pause_ms, &dead);
+	int r;
 
+	do
+		r = lock_fail_job(db, each->lock, (uint8_t)status, gives_up,
+				  pause_ms, &dead);
+	while (shortens(each, result, r));
 	each->tally->failures++;
 	each->tally->given_up += dead.len != 0;
 	if (each->halts && (each->has_tries ? dead.len != 0 : !q->is_gone))
@@ -229,7 +263,7 @@ static int put_off(const struct each *each, kv *db,
  * it is free again as soon as kv-lock has left the queue. One that was
  * cancelled has no key to delete. */
 static int report(const struct each *each, kv *db, struct command *command,
-		  int *status)
+		  struct job_result *result, int *status)
 {
 	bool stopped = command->asked != 0;
 	bool goes_on = !stopped && !each->tally->draining;
@@ -238,9 +272,11 @@ static int report(const struct each *each, kv *db, struct command *command,
 	int r = 0;
 
 	if (*status == 0 || cancelled)
-		r = lock_end_job(db, each->lock, goes_on && !cancelled);
+		do
+			r = lock_end_job(db, each->lock, goes_on && !cancelled);
+		while (shortens(each, result, r));
 	else if (!stopped)
-		r = put_off(each, db, command, *status);
+		r = put_off(each, db, command, result, *status);
 	each->tally->done += r == 0 && *status == 0 && !cancelled;
 	command->silent = r == KV_EUNREACHABLE;
 	if (cancelled) {
@@ -277,6 +313,7 @@ static int open_streams(const struct each *each, struct command *command)
 static bool work(const struct each *each, kv *db, const struct guard *guard,
 		 struct command *command, int *status)
 {
+	struct attempt_record record = {.result.started_ms = clock_wall_ms()};
 	int r = open_streams(each, command);
 
 	if (r != 0) {
@@ -284,10 +321,9 @@ static bool work(const struct each *each, kv *db, const struct guard *guard,
 		*status = STATUS_CANNOT;
 		return false;
 	}
-	r = run_job(each, db, guard, command, status);
+	r = run_job(each, db, guard, command, &record, status);
 	if (r == 0)
 		r = check_output(command, status);
-	capture_free(command->capture);
 	close(command->input);
 	if (command->lost)
 		return false;
@@ -295,7 +331,7 @@ static bool work(const struct each *each, kv *db, const struct guard *guard,
 	if (command->never_ran)
 		return false; /* no other job would fare better */
 	if (r == 0)
-		r = report(each, db, command, status);
+		r = report(each, db, command, &record.result, status);
 	if (r != 0) {
 		program_complain();
 		*status = err_exit_status(r);
@@ -373,6 +409,7 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 			(!each->has_tries || q->tries + 1 >= q->limit);
 		tally->ran = tally->busy[each->number] = true;
 		goes_on = work(each, db, guard, command, &status);
+		capture_free(command->capture);
 		tally->busy[each->number] = false;
 		if (!goes_on)
 			return status;

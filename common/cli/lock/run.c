@@ -6,8 +6,8 @@
  * may be slow to answer. The main thread waits for the reaper, a signal to
  * forward, or the time when the command has to end.
  *
- * While the command is stopped, the lock is not renewed: it would keep others
- * waiting for ever.
+ * While a command without a time limit is stopped, the lock is not renewed: it
+ * would keep others waiting for ever.
  */
 #include "cli/program.h"
 
@@ -71,6 +71,11 @@ struct run {
 };
 
 /* ---- renewing ---- */
+
+static bool is_abandoned(const struct run *run)
+{
+	return run->stopped && run->command->limit_ms == 0;
+}
 
 /* The last tenth of the lease is left for the killed processes to exit. */
 static void set_deadlines(const struct guard *guard, uint64_t from_ms,
@@ -177,7 +182,7 @@ static int try_to_renew(struct run *run)
 	n->lock.name = slice_of(n->names, len);
 	n->lock.holder = slice_of(n->names + len, lock->holder.len);
 	n->from_ms = lock->from_ms;
-	n->stopped = run->stopped;
+	n->stopped = is_abandoned(run);
 	n->guard = *run->guard;
 	e = thread_start(&thread, renew, n);
 	if (e != 0) {
@@ -317,7 +322,7 @@ static enum reaper_event poll_command(struct run *run)
 	while ((event = reaper_poll(&run->reaper)) == REAPER_CHANGED) {
 		run->stopped = WIFSTOPPED(run->reaper.status);
 		if (run->renewal != NULL)
-			run->renewal->stopped = run->stopped;
+			run->renewal->stopped = is_abandoned(run);
 		if (run->stopped && !run->command->in_our_group &&
 		    (WSTOPSIG(run->reaper.status) == SIGTTIN ||
 		     WSTOPSIG(run->reaper.status) == SIGTTOU))
@@ -355,10 +360,20 @@ static void extend_if_paused(const struct run *run)
 	struct renewal *n = run->renewal;
 	uint64_t before = lock_clock_ms();
 
-	if (n != NULL && run->is_local && !run->stopped && !run->told &&
+	if (n != NULL && run->is_local && !is_abandoned(run) && !run->told &&
 	    dir_pauses_leases(run->guard->life_fd) &&
 	    lock_clock_ms() < run->guard->board->kill_ms)
 		extend(n, before);
+}
+
+/* The reaper cannot act while the command hangs in its exec. */
+static void kill_command(struct run *run)
+{
+	pid_t group = run->guard->board->group;
+
+	if (group > 0 && !run->command->in_our_group)
+		kill(-group, SIGKILL);
+	reaper_kill(&run->reaper);
 }
 
 /* Ends the command when the lock's time runs out; returns when to look again.
@@ -388,7 +403,7 @@ static uint64_t mind_time(struct run *run)
 	if (now >= end && run->told) {
 		run->killed = true;
 		if (!run->is_reaped)
-			reaper_kill(&run->reaper);
+			kill_command(run);
 		guard_until(run->guard, 0);
 	}
 	return run->killed ? now + 1000 : run->told ? end : term;
@@ -419,7 +434,7 @@ static uint64_t mind_limits(struct run *run)
 	if (command->end == END_ITS_OWN && lock_clock_ms() >= limit_ms)
 		end_command(run, END_TIME_LIMIT, REAPER_GRACE_MS);
 	if (lock_clock_ms() >= run->kill_ms) {
-		reaper_kill(&run->reaper);
+		kill_command(run);
 		run->kill_ms = UINT64_MAX;
 	}
 	return command->end == END_ITS_OWN ? limit_ms : run->kill_ms;
@@ -471,20 +486,25 @@ static bool await_signal(struct run *run, const sigset_t *set,
 	return sig > 0 && is_for_command(info);
 }
 
-/* A job is not done before its output is printed. */
+/* A job is not done before its output is printed. A signal cuts that short. */
 static void await_output(struct run *run, const sigset_t *set)
 {
+	uint64_t until_ms = UINT64_MAX;
 	siginfo_t info;
 
 	run->is_reaped = true;
 	guard_tell(run->guard, GUARD_LOCK);
 	capture_finish(run->command->capture);
-	while (!capture_is_done(run->command->capture) && !run->killed)
-		if (await_signal(run, set, UINT64_MAX, &info) &&
-		    note_signal(run->command, &info)) {
-			run->reaper.status = W_EXITCODE(0, info.si_signo);
+	while (!capture_is_done(run->command->capture) && !run->killed) {
+		if (lock_clock_ms() >= until_ms) {
+			run->reaper.status = W_EXITCODE(0, run->command->asked);
 			return;
 		}
+		if (await_signal(run, set, until_ms, &info) &&
+		    note_signal(run->command, &info))
+			until_ms = MIN(until_ms,
+				       lock_clock_ms() + 2 * CAPTURE_LINGER_MS);
+	}
 }
 
 /* False, with err_text(): the command was not started. */

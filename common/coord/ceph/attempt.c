@@ -59,7 +59,7 @@ int attempt_refuse_tags(const struct request *req)
 		      "kv-del --chunk for any number of keys";
 	else if (req->op == OP_PUSH)
 		way = "; include a hash tag in the prefix";
-	else if (request_has_conditions(req))
+	else if (req->op == OP_RENAME || request_has_conditions(req))
 		way = "";
 	return err_set(
 		KV_EUSAGE,

@@ -177,7 +177,7 @@ static bool begin_attempt(struct txn_run *run)
 	run->memory.overdraws = job->drive.is_long;
 	run->may_detach = round->listings != NULL &&
 			  (req->op == OP_DELETE || req->op == OP_BULK_SET ||
-			   request_may_page(req));
+			   req->op == OP_RENAME || request_may_page(req));
 	return attempt_begin(a);
 }
 

@@ -270,6 +270,9 @@ static int survey(struct job *job, const struct request *req)
 			note_prefix(&s, req->job.dead);
 		if (req->job.results.len != 0)
 			note_prefix(&s, req->job.results);
+	} else if (req->op == OP_RENAME && req->has_range) {
+		note_prefix(&s, req->changes[0].key);
+		note_prefix(&s, req->changes[1].key);
 	} else if (req->has_range || reach == REACH_RANGE) {
 		note_prefix(&s, req->range.prefix);
 		for (size_t i = 0; i < req->nchanges; i++)

@@ -107,6 +107,9 @@ int json_dump_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
 /* Appends a group of a search as an object, with its sum unless that is NULL. A
  * number that is too long for the protocol becomes a string. */
 void json_sum_write(struct buf *out, const struct kv_sum *sum);
+/* A JSON value, or an object with "value64". */
+struct search_cell;
+void json_cell_write(struct buf *out, const struct search_cell *cell);
 
 void json_write_rest(struct buf *out, struct slice s);
 

@@ -352,6 +352,13 @@ void json_request_write(struct buf *out, const struct request *req,
 	case OP_DELETE:
 		write_delete(out, req);
 		break;
+	case OP_RENAME:
+		write_member(out, req->has_range ? "prefix" : "key",
+			     req->changes[0].key);
+		write_member(out, "to", req->changes[1].key);
+		if (req->changes[1].condition == KV_ALWAYS)
+			LITERAL(out, ",\"replace\":true");
+		break;
 	case OP_BULK_SET:
 		write_items(out, req, now_ms);
 		break;

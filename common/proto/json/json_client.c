@@ -412,6 +412,7 @@ static int read_answer(struct answer *a)
 	case OP_DELETE:
 		code = read_number(a, FIELD_DELETED);
 		break;
+	case OP_RENAME:
 	case OP_BULK_SET:
 		code = read_number(a, FIELD_STORED);
 		break;

@@ -222,6 +222,7 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 	case OP_DELETE:
 		write_deleted(out, r);
 		break;
+	case OP_RENAME:
 	case OP_BULK_SET:
 		LITERAL(out, ",\"stored\":");
 		buf_append_u64(out, r->count);

@@ -347,6 +347,35 @@ static int read_delete(struct parse *p)
 		    : json_field_bool(&p->f, FIELD_CANCEL, &req->cancels);
 }
 
+static int read_rename(struct parse *p)
+{
+	struct request *req = p->req;
+	bool force = false;
+	int code = new_changes(p, 2);
+
+	if (code != 0)
+		return code;
+	req->changes[0] = (struct change){.kind = CHANGE_DELETE};
+	req->changes[1] = (struct change){.kind = CHANGE_SET};
+	req->has_range = json_field_given(&p->f, FIELD_PREFIX);
+	if (req->has_range == json_field_given(&p->f, FIELD_KEY))
+		return err_set(
+			KV_EDATA,
+			"'rename' takes exactly one of 'key' and 'prefix'");
+	code = json_field_bytes(&p->f,
+				req->has_range ? FIELD_PREFIX : FIELD_KEY,
+				KV_KEY_MAX, &req->changes[0].key);
+	if (code == 0)
+		code = json_field_bytes(&p->f, FIELD_TO, KV_KEY_MAX,
+					&req->changes[1].key);
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_REPLACE, &force);
+	req->changes[1].condition = force ? KV_ALWAYS : KV_IF_ABSENT;
+	if (req->has_range)
+		req->range.prefix = req->changes[0].key;
+	return code;
+}
+
 /* The name of a lock, or how the keys of a queue begin. */
 static int read_names(struct parse *p, struct change *c)
 {
@@ -597,6 +626,9 @@ static const struct op_rule {
 		 FIELD_BIT(FIELD_DELAY) | FIELD_BIT(FIELD_VALUES) | ITEMS,
 	 0, read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
+	{OP("rename"),
+	 KEY | PREFIX | FIELD_BIT(FIELD_TO) | FIELD_BIT(FIELD_REPLACE) | WRITE,
+	 FIELD_BIT(FIELD_TO), read_rename, OP_RENAME, 0},
 	{OP("bulk_set"), ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE,
 	 ITEMS, read_items, OP_BULK_SET, 0},
 	{OP("scan"),
@@ -613,7 +645,8 @@ static const struct op_rule {
 	 SEARCH | FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_ANY) |
 		 FIELD_BIT(FIELD_FUZZY) | FIELD_BIT(FIELD_FIELD) |
 		 FIELD_BIT(FIELD_SORT) | FIELD_BIT(FIELD_COUNT_BY) |
-		 FIELD_BIT(FIELD_SUM) | FIELD_BIT(FIELD_QUOTED_NAMES),
+		 FIELD_BIT(FIELD_SUM) | FIELD_BIT(FIELD_SUMMARIES) |
+		 FIELD_BIT(FIELD_QUOTED_NAMES),
 	 0, read_search, OP_SEARCH_FULL_TEXT, 0},
 	{OP("search_embedding"),
 	 SEARCH | KEY | VECTOR | FIELD_BIT(FIELD_TOP_K) |

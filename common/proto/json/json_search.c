@@ -97,6 +97,11 @@ static int read_filters(const struct json_fields *f, struct search_query *q)
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_SUM, WHERE_BYTES_MAX, &q->sum);
 	if (code == 0)
+		code = json_field_bytes(f, FIELD_SUMMARIES, WHERE_BYTES_MAX,
+					&q->summaries);
+	if (q->summaries.len == 0)
+		q->summaries.data = NULL;
+	if (code == 0)
 		code = json_field_bytes(f, FIELD_SORT, WHERE_BYTES_MAX + 1,
 					&q->sort);
 	return code ? code
@@ -198,6 +203,10 @@ static void write_filters(struct buf *out, const struct search_query *q)
 		write_member(out, "count_by", q->count_by);
 	if (q->sum.data != NULL)
 		write_member(out, "sum", q->sum);
+	/* Even if it is empty: an older server would take year(day) for a name.
+	 */
+	if (search_has_rows(q))
+		write_member(out, "summaries", q->summaries);
 }
 
 void json_search_write(struct buf *out, const struct request *req)
@@ -284,12 +293,44 @@ void json_sum_write(struct buf *out, const struct kv_sum *sum)
 	buf_append_char(out, '}');
 }
 
+void json_cell_write(struct buf *out, const struct search_cell *cell)
+{
+	if (cell->kind == CELL_MISSING) {
+		LITERAL(out, "null");
+	} else if (cell->kind == CELL_LITERAL &&
+		   cell->text.len <= JSON_NUMBER_MAX) {
+		buf_append_slice(out, cell->text);
+	} else if (cell->text.len == 0 || json_is_text(cell->text)) {
+		json_write_string(out, cell->text);
+	} else {
+		buf_append_char(out, '{');
+		json_write_bytes(out, "value", cell->text);
+		buf_append_char(out, '}');
+	}
+}
+
+static void write_row(struct buf *out, struct slice row)
+{
+	struct search_cell cell;
+
+	for (const char *before = "{\"row\":["; search_cell_take(&row, &cell);
+	     before = ",") {
+		buf_append_str(out, before);
+		json_cell_write(out, &cell);
+	}
+	LITERAL(out, "]}");
+}
+
 static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
 		      unsigned flags)
 {
 	(void)flags;
 	if (!first)
 		buf_append_char(out, ',');
+	if (hit->text != NULL && hit->text->group == SEARCH_GROUP_ROW) {
+		write_row(out, hit->key);
+		return;
+	}
 	if (hit->text != NULL && hit->text->group != SEARCH_GROUP_NONE) {
 		struct kv_sum sum = search_hit_sum(hit);
 
@@ -404,6 +445,51 @@ static int read_group(const struct json_fields *f, struct search_hit *hit)
 	return code ? code : read_scalar(f, FIELD_VALUE, &hit->key);
 }
 
+static int read_cell(struct json_list *l, struct buf *row)
+{
+	struct search_cell cell = {CELL_STRING, slice_str("")};
+	struct json_fields f;
+	struct json_value v;
+	int code = 0;
+
+	json_list_next(l, &v);
+	if (v.type == '"') {
+		code = json_text(l->outer->arena, &v, &cell.text);
+	} else if (v.type == '{') {
+		code = json_list_fields(l, &v, &f);
+		if (code == 0)
+			code = json_field_bytes(&f, FIELD_VALUE, SIZE_MAX,
+						&cell.text);
+	} else {
+		cell = v.type == 'n'
+			       ? (struct search_cell){CELL_MISSING, cell.text}
+			       : (struct search_cell){CELL_LITERAL, v.text};
+	}
+	search_cell_append(row, cell);
+	return code;
+}
+
+static int read_row(const struct json_fields *f, struct search_hit *hit)
+{
+	static const struct search_text text = {.group = SEARCH_GROUP_ROW};
+	struct buf row = {0};
+	struct json_list l;
+	int code = json_list_begin(&l, f, FIELD_ROW);
+	char *bytes;
+
+	for (size_t i = 0; code == 0 && i < l.n; i++)
+		code = read_cell(&l, &row);
+	bytes = arena_alloc(f->arena, 1, row.len + 1);
+	if (bytes == NULL || buf_failed(&row))
+		code = json_no_memory();
+	else if (row.len != 0)
+		memcpy(bytes, row.data, row.len);
+	*hit = (struct search_hit){.key = slice_of(bytes, row.len),
+				   .text = &text};
+	buf_release(&row);
+	return code;
+}
+
 int json_hits_read(const struct json_fields *f, struct reply *reply)
 {
 	struct json_value member;
@@ -424,7 +510,9 @@ int json_hits_read(const struct json_fields *f, struct reply *reply)
 	for (; code == 0 && reply->nhits < l.n; reply->nhits++) {
 		json_list_next(&l, &member);
 		code = json_list_fields(&l, &member, &hit);
-		if (code == 0 && json_field_given(&hit, FIELD_COUNT))
+		if (code == 0 && json_field_given(&hit, FIELD_ROW))
+			code = read_row(&hit, &reply->hits[reply->nhits]);
+		else if (code == 0 && json_field_given(&hit, FIELD_COUNT))
 			code = read_group(&hit, &reply->hits[reply->nhits]);
 		else if (code == 0)
 			code = read_hit(&hit, &reply->hits[reply->nhits]);

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "search/filter/names.h"
+#include "search/text/pattern.h"
 #include "search/text/scalar.h"
 
 #include <assert.h>
@@ -308,7 +309,9 @@ int condition_init(struct condition *c, const struct scope *s,
 			KEYS_MAX * (w.operand.text.len + KEY_OVERHEAD)) == NULL)
 		return no_memory();
 	m = read_operand(c, w.operand);
-	if (c->op >= WHERE_LT)
+	if (where_is_pattern(c->op))
+		add(&c->undecided, types_from(SCALAR_NULL, SCALAR_BLANK));
+	else if (c->op >= WHERE_LT)
 		make_range(c, &m);
 	else
 		make_equality(c, &m);
@@ -419,6 +422,27 @@ static inline bool is_other_word(const struct condition *c, struct slice json)
 	       byte_scan(json.data + 1, end, json_is_quote_or_backslash) == end;
 }
 
+/* Other scalars are matched as they are written, but null has no text. */
+static enum truth test_pattern(const struct condition *c, struct slice json,
+			       struct buf *room)
+{
+	struct slice text = json;
+	bool matches;
+
+	if (*json.data == '"') {
+		text = slice_of(json.data + 1, json.len - 2);
+		if (memchr(text.data, '\\', text.len) != NULL) {
+			room->len = 0;
+			scalar_of_text(room, text, true);
+			if (buf_failed(room))
+				return TRUTH_NO;
+			text = slice_from(buf_slice(room), 1);
+		}
+	}
+	matches = *json.data != 'n' && pattern_matches(c->operand, text);
+	return matches == (c->op == WHERE_LIKE) ? TRUTH_YES : TRUTH_NO;
+}
+
 static enum truth test_value(struct condition *c, struct slice json,
 			     struct buf *room)
 {
@@ -431,6 +455,8 @@ static enum truth test_value(struct condition *c, struct slice json,
 		return TRUTH_YES;
 	if (json_is_container(json) || is_other_word(c, json))
 		return TRUTH_NO;
+	if (where_is_pattern(c->op))
+		return test_pattern(c, json, room);
 	room->len = 0;
 	scalar_of_json(room, json);
 	if (buf_failed(room))

@@ -4,14 +4,16 @@
  * Each part adds a tally for each term of the member, or for each value of its
  * documents if they are few. Sorting brings the tallies of a value together.
  * Sums take a second pass, for the groups of the answer. A scan for all groups
- * takes them in its first.
+ * takes them in its first, and so does a query with rows, which reads every
+ * document.
  */
 #include "search/filter/group.h"
 
 #include "base/algo/hash_index.h"
+#include "search/filter/group_key.h"
 #include "search/filter/names.h"
 #include "search/filter/select.h"
-#include "search/filter/total.h"
+#include "search/filter/summary.h"
 #include "search/text/scalar.h"
 
 #include <stdlib.h>
@@ -23,20 +25,20 @@
 struct tally {
 	size_t at; /* of its key in grouping.keys */
 	uint32_t len;
-	uint32_t sum; /* its number in grouping.total */
+	uint32_t sum; /* its number in grouping.summaries */
 	uint64_t count;
 	uint64_t hit; /* the first; a document counts once for a value */
 };
 
 struct grouping {
 	const struct scope *scope;
-	uint64_t path;
+	struct group_keys by;
 	struct buf tallies, keys, room;
 	struct hash_index index; /* of the tallies, in a scan or for sums */
-	struct totalling total;
+	struct summaries summaries;
+	bool has_rows;
 	bool sums;	/* in this pass */
 	bool is_closed; /* it adds no tally */
-	bool joins;	/* 5.00 counts as 5 */
 
 	/* The current part, and the current term or document. */
 	unsigned part;
@@ -45,26 +47,10 @@ struct grouping {
 	struct slice term_key;
 };
 
-/* A spelling has a group of its own, because 1.10 may be a version. This is the
- * key without one that has only zeros after the point. */
-static struct slice whole_number(struct slice key)
-{
-	struct slice text = scalar_spelling(key);
-
-	while (text.len != 0 && text.data[text.len - 1] == '0')
-		text.len--;
-	return text.len != 0 && text.data[text.len - 1] == '.' &&
-			       scalar_is_number(key)
-		       ? scalar_value(key)
-		       : key;
-}
-
 static int add_tally(void *arg, struct slice key)
 {
 	struct grouping *g = arg;
 
-	if (g->joins)
-		key = whole_number(key);
 	if (scope_reserve(g->scope, &g->tallies, sizeof(g->tally)) == NULL ||
 	    scope_reserve(g->scope, &g->keys, key.len) == NULL)
 		return KV_ENOMEM;
@@ -83,8 +69,6 @@ static int raise_tally(void *arg, struct slice key)
 	uint32_t hash;
 	int r;
 
-	if (g->joins)
-		key = whole_number(key);
 	hash = hash_index_hash(&g->index, key);
 	for (size_t probe = 0, i; hash_index_next(&g->index, hash, &probe, &i);)
 		if (slice_eq(key, slice_of(g->keys.data + list[i].at,
@@ -93,7 +77,9 @@ static int raise_tally(void *arg, struct slice key)
 				return 0;
 			list[i].count += g->tally.count;
 			list[i].hit = g->tally.hit;
-			return g->sums ? total_add(&g->total, list[i].sum) : 0;
+			return g->sums ? summaries_add(&g->summaries,
+						       list[i].sum)
+				       : 0;
 		}
 	if (g->is_closed)
 		return 0;
@@ -102,7 +88,8 @@ static int raise_tally(void *arg, struct slice key)
 	g->tally.sum = (uint32_t)(g->tallies.len / sizeof(*list));
 	hash_index_add(&g->index, hash, g->tally.sum);
 	r = add_tally(g, key);
-	return r == 0 && g->sums ? total_add(&g->total, g->tally.sum) : r;
+	return r == 0 && g->sums ? summaries_add(&g->summaries, g->tally.sum)
+				 : r;
 }
 
 static int add_doc(void *arg, uint32_t doc)
@@ -116,23 +103,24 @@ static int add_doc(void *arg, uint32_t doc)
 	if (r == KV_EDAMAGED && g->sums)
 		return scope_cannot_read(s, hit_key(s, g->tally.hit));
 	if (r == 0 && g->sums)
-		r = total_read(&g->total, g->tally.hit, s->json);
+		r = summaries_read(&g->summaries, g->tally.hit);
 	/* A second pass fails, if that document is in a group. */
 	if ((r == KV_ETOOBIG || r == KV_EDATA) && !g->is_closed &&
-	    s->parent == NULL) {
+	    !g->has_rows && s->parent == NULL) {
 		g->sums = false;
 		r = 0;
 	}
 	if (r != 0 || s->query->count_by.data == NULL)
-		return r != 0 ? r : total_add(&g->total, 0);
-	return member_visit(
-		s->json, g->path, &g->room,
+		return r != 0 ? r : summaries_add(&g->summaries, 0);
+	return group_keys_visit(
+		&g->by, g->tally.hit,
 		s->scan != NULL || g->sums ? raise_tally : add_tally, g);
 }
 
 static void grouping_release(struct grouping *g)
 {
-	total_release(&g->total);
+	summaries_release(&g->summaries);
+	group_keys_release(&g->by);
 	hash_index_release(&g->index);
 	buf_release(&g->tallies);
 	buf_release(&g->keys);
@@ -153,15 +141,21 @@ static void *fork_lane(const void *state, const struct scope *lane)
 	const struct grouping *from = state;
 	struct grouping *g = malloc(sizeof(*g));
 
-	if (g != NULL)
-		*g = (struct grouping){
-			.scope = lane,
-			.path = from->path,
-			.total = {.scope = lane, .path = from->total.path},
-			.sums = from->sums,
-			.joins = from->joins,
-		};
-	return g;
+	if (g == NULL)
+		return NULL;
+	*g = (struct grouping){
+		.scope = lane,
+		.by = {.scope = lane,
+		       .by = from->by.by,
+		       .joins = from->by.joins},
+		.has_rows = from->has_rows,
+		.sums = from->sums,
+	};
+	memcpy(g->by.paths, from->by.paths, sizeof(g->by.paths));
+	if (summaries_fork(&g->summaries, &from->summaries, lane) == 0)
+		return g;
+	free(g);
+	return NULL;
 }
 
 static int join_lane(void *state, void *forked)
@@ -170,16 +164,18 @@ static int join_lane(void *state, void *forked)
 	const struct tally *list = (const void *)lane->tallies.data;
 	int r = 0;
 
-	g->total.has_member |= lane->total.has_member;
+	summaries_join(&g->summaries, &lane->summaries);
+	g->by.seen |= lane->by.seen;
 	if (g->scope->query->count_by.data == NULL) {
-		r = total_take(&g->total, &lane->total, 0);
-		return r != 0 ? r : total_add(&g->total, 0);
+		r = summaries_take(&g->summaries, &lane->summaries, 0);
+		return r != 0 ? r : summaries_add(&g->summaries, 0);
 	}
 	for (size_t i = 0; i < lane->tallies.len / sizeof(*list) && r == 0;
 	     i++) {
 		g->tally = list[i];
 		if (g->sums)
-			r = total_take(&g->total, &lane->total, list[i].sum);
+			r = summaries_take(&g->summaries, &lane->summaries,
+					   list[i].sum);
 		if (r == 0)
 			r = raise_tally(g,
 					slice_of(lane->keys.data + list[i].at,
@@ -219,16 +215,23 @@ static int count_doc(void *arg, uint32_t doc)
 	return 0;
 }
 
+static int add_of_term(struct grouping *g, struct slice key)
+{
+	g->by.seen = 1;
+	return add_tally(g, g->by.joins != 0 ? whole_number(key) : key);
+}
+
 static int add_if_of_term(void *arg, struct slice key)
 {
 	struct grouping *g = arg;
 	char room[WORD_MAX];
 	int r;
 
-	if (!slice_eq(slice_from(value_term(g->path, key, room), VALUE_PREFIX),
+	if (!slice_eq(slice_from(value_term(g->by.paths[0], key, room),
+				 VALUE_PREFIX),
 		      g->term_key))
 		return 0;
-	r = add_tally(g, key);
+	r = add_of_term(g, key);
 	return r != 0 ? r : FOUND;
 }
 
@@ -243,9 +246,9 @@ static int add_term(void *arg, struct slice key, struct term term)
 	if (r != 0 || g->tally.count == 0)
 		return r;
 	if (!value_is_long(key))
-		return add_tally(g, key);
+		return add_of_term(g, key);
 	g->term_key = key;
-	r = member_read(g->scope, g->tally.hit, g->path, &g->room,
+	r = member_read(g->scope, g->tally.hit, g->by.paths[0], &g->room,
 			add_if_of_term, g);
 	return r != FOUND ? r : 0;
 }
@@ -256,7 +259,9 @@ static int add_part(struct grouping *g)
 	size_t before = g->tallies.len;
 
 	g->set = &g->scope->selected[g->part];
-	values_open_all(&all, g->set->part, g->path);
+	if (g->has_rows)
+		return doc_set_visit(g->set, add_doc, g);
+	values_open_all(&all, g->set->part, g->by.paths[0]);
 	if (member_read_cost(g->set->part, doc_set_count(g->set)) <=
 	    all.bytes) {
 		int r = doc_set_visit(g->set, add_doc, g);
@@ -265,7 +270,7 @@ static int add_part(struct grouping *g)
 			return r;
 		g->tallies.len = before; /* the terms cover damaged documents */
 	}
-	return member_walk(g->scope, &all, g->path, false, add_term, g);
+	return member_walk(g->scope, &all, g->by.paths[0], false, add_term, g);
 }
 
 /* ---- the answer ---- */
@@ -308,11 +313,92 @@ static size_t sum_up(struct grouping *g, struct tally *list, size_t n)
 			list[kept].hit = list[i].hit;
 		}
 	}
-	for (size_t i = 1; i <= kept; i++)
-		g->joins |= slice_eq(whole_number(key_of(g, &list[i - 1])),
-				     whole_number(key_of(g, &list[i])));
 	qsort_r(list, kept + 1, sizeof(*list), by_count, g);
 	return kept + 1;
+}
+
+static struct slice member_of(struct grouping *g, const struct tally *t,
+			      size_t member)
+{
+	struct slice rest = key_of(g, t), key;
+
+	do
+		key = group_keys_take(&g->by, &rest);
+	while (member-- != 0);
+	return key;
+}
+
+/* Sets the member's bit in `joins` if it has a whole number in two spellings.
+ */
+static int find_joins(struct grouping *g, size_t n, size_t member)
+{
+	const struct tally *list = (void *)g->tallies.data;
+	struct grouping values = {.scope = g->scope};
+	struct tally *sorted;
+	bool has_spelling = false;
+	int r = 0;
+
+	for (size_t i = 0; i < n && !has_spelling; i++) {
+		struct slice key = member_of(g, &list[i], member);
+
+		has_spelling = whole_number(key).len != key.len;
+	}
+	for (size_t i = 0; r == 0 && has_spelling && i < n; i++)
+		r = raise_tally(&values, member_of(g, &list[i], member));
+	sorted = (void *)values.tallies.data;
+	n = values.tallies.len / sizeof(*sorted);
+	if (n != 0)
+		qsort_r(sorted, n, sizeof(*sorted), by_key, &values);
+	for (size_t i = 1; i < n; i++)
+		if (slice_eq(whole_number(key_of(&values, &sorted[i - 1])),
+			     whole_number(key_of(&values, &sorted[i]))))
+			g->by.joins |= 1U << member;
+	grouping_release(&values);
+	return r == 0 && buf_failed(&g->by.room) ? no_memory() : r;
+}
+
+static int write_row(struct grouping *g, const struct tally *t, struct buf *row)
+{
+	struct slice rest = key_of(g, t);
+	char digits[DIGITS_MAX];
+
+	row->len = 0;
+	for (size_t i = 0; i < g->by.by->n; i++)
+		cell_of_key(row, group_keys_take(&g->by, &rest), &g->room);
+	search_cell_append(row,
+			   (struct search_cell){CELL_LITERAL,
+						u64_digits(t->count, digits)});
+	return summaries_write(&g->summaries, t->sum, row, &g->room);
+}
+
+static int write_rows(struct grouping *g, const struct tally *list,
+		      struct answer *a)
+{
+	static const struct search_text text = {.group = SEARCH_GROUP_ROW};
+	struct search_hit *hits = a->result.hits;
+	size_t max = g->scope->query->reply_max, at = 0;
+	struct buf row = {0};
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < a->result.nhits; i++) {
+		r = write_row(g, &list[i], &row);
+		if (r == 0 && (buf_failed(&row) || buf_failed(&g->by.room)))
+			r = no_memory();
+		if (r == 0 &&
+		    scope_reserve(g->scope, &a->keys, row.len) == NULL)
+			r = KV_ENOMEM;
+		buf_append_slice(&a->keys, buf_slice(&row));
+		if (r == 0 && max != 0 && a->keys.len > max)
+			r = search_refuse_reply(max);
+		hits[i] = (struct search_hit){.key.len = row.len,
+					      .score = (double)list[i].count,
+					      .text = &text};
+	}
+	for (size_t i = 0; r == 0 && i < a->result.nhits;
+	     at += hits[i++].key.len)
+		hits[i].key.data = a->keys.data + at;
+	buf_release(&row);
+	return r;
 }
 
 static int write_groups(const struct grouping *g, const struct tally *list,
@@ -369,12 +455,22 @@ static int write_sums(struct grouping *g, const struct tally *list, size_t n,
 {
 	struct search_text *texts =
 		scope_reserve(g->scope, &a->texts, n * sizeof(*texts));
+	size_t max = g->scope->query->reply_max;
 	int r = texts != NULL ? 0 : KV_ENOMEM;
 
 	for (size_t i = 0; i < n && r == 0; i++) {
+		size_t before = a->snippets.len;
+		struct exact_sum sum = {0};
+
 		texts[i] = *a->result.hits[i].text;
 		a->result.hits[i].text = &texts[i];
-		r = total_write(&g->total, list[i].sum, a, &texts[i]);
+		r = total_write(&g->summaries.list->total, list[i].sum, false,
+				&a->snippets, &sum);
+		texts[i].value.len = a->snippets.len - before;
+		texts[i].summed = sum.summed;
+		texts[i].skipped = sum.skipped;
+		if (r == 0 && max != 0 && a->snippets.len > max)
+			r = search_refuse_reply(max);
 	}
 	for (size_t i = 0, at = 0; i < n && r == 0; at += texts[i++].value.len)
 		texts[i].value.data = a->snippets.data + at;
@@ -390,6 +486,8 @@ static int answer_groups(struct grouping *g, size_t n, struct answer *a)
 
 	if (r != 0 || n == skipped)
 		return r;
+	if (g->has_rows)
+		return write_rows(g, list + skipped, a);
 	r = write_groups(g, list + skipped, a);
 	if (r != 0 || q->sum.data == NULL)
 		return r;
@@ -406,7 +504,14 @@ static int answer_one_group(struct grouping *g, struct answer *a)
 
 	if (r != 0 || a->result.nhits == 0)
 		return r;
-	r = sum_selected(g);
+	do {
+		summaries_clear(&g->summaries);
+		r = sum_selected(g);
+	} while (r == 0 &&
+		 (r = summaries_judge(&g->summaries)) == SUMMARIES_AGAIN);
+	if (r == 0 && g->has_rows)
+		return write_rows(g, &(struct tally){.count = select_count(s)},
+				  a);
 	*a->result.hits = (struct search_hit){slice_str(""),
 					      (double)select_count(s), &all};
 	return r != 0 ? r : write_sums(g, &(struct tally){0}, 1, a);
@@ -419,14 +524,15 @@ static int tally_all(struct grouping *g, size_t *n)
 	const struct search_query *q = s->query;
 	int r = 0;
 
-	g->tallies.len = g->keys.len = g->total.sums.len = 0;
-	g->sums = s->scan != NULL && q->sum.data != NULL &&
-		  q->limit > UINT32_MAX && q->offset == 0;
+	g->tallies.len = g->keys.len = 0;
+	summaries_clear(&g->summaries);
+	g->sums = g->has_rows || (s->scan != NULL && q->sum.data != NULL &&
+				  q->limit > UINT32_MAX && q->offset == 0);
 	if (s->scan != NULL)
 		r = select_scan(s, &scanning, g);
-	hash_index_release(&g->index);
 	for (g->part = 0; g->part < s->nparts && r == 0; g->part++)
 		r = add_part(g);
+	hash_index_release(&g->index);
 	*n = r == 0 ? sum_up(g, (void *)g->tallies.data,
 			     g->tallies.len / sizeof(struct tally))
 		    : 0;
@@ -438,46 +544,49 @@ static int count_groups(struct grouping *g, struct answer *a)
 	size_t n;
 	int r = tally_all(g, &n);
 
-	if (r == 0 && g->joins)
+	for (size_t i = 0; r == 0 && i < g->by.by->n; i++)
+		r = find_joins(g, n, i);
+	if (r == 0)
+		r = summaries_judge(&g->summaries);
+	if (r == SUMMARIES_AGAIN || (r == 0 && g->by.joins != 0))
 		r = tally_all(g, &n);
 	return r != 0 ? r : answer_groups(g, n, a);
 }
 
-/* For a member that no match has. */
-static int require(const struct scope *s, struct slice text, uint64_t hash)
+/* For the members that no match has. */
+static int require(const struct grouping *g)
 {
-	struct where_word path;
-	int r = where_parse_path(text, &path);
+	const struct group_keys *k = &g->by;
+	int r = 0;
 
-	return r != 0 || select_count(s) == 0 ? r
-					      : names_require(s, path, hash);
-}
-
-static int resolve(const struct scope *s, struct slice text, uint64_t *hash)
-{
-	struct where_word path;
-	int r = text.data != NULL ? where_parse_path(text, &path) : 0;
-
-	return r != 0 || text.data == NULL ? r : member_resolve(s, path, hash);
+	if (select_count(g->scope) == 0)
+		return 0;
+	for (size_t i = 0; r == 0 && i < k->by->n; i++)
+		if ((k->seen >> i & 1) == 0)
+			r = names_require(g->scope, k->by->items[i].path,
+					  k->paths[i]);
+	return r != 0 ? r : summaries_require(&g->summaries);
 }
 
 int group_selected(const struct scope *s, struct answer *a)
 {
-	struct grouping g = {.scope = s, .total.scope = s};
+	struct where_list by, summaries;
+	struct grouping g = {.scope = s,
+			     .by = {.scope = s, .by = &by},
+			     .has_rows = search_has_rows(s->query)};
 	int r;
 
 	if (s->query->limit == 0)
 		return 0;
-	r = resolve(s, s->query->count_by, &g.path);
+	r = search_parse_groups(s->query, &by, &summaries);
+	for (size_t i = 0; r == 0 && i < by.n; i++)
+		r = member_resolve(s, by.items[i].path, &g.by.paths[i]);
 	if (r == 0)
-		r = resolve(s, s->query->sum, &g.total.path);
+		r = summaries_init(&g.summaries, s, &summaries);
 	if (r == 0)
-		r = s->query->count_by.data != NULL ? count_groups(&g, a)
-						    : answer_one_group(&g, a);
-	if (r == 0 && s->query->count_by.data != NULL && g.tallies.len == 0)
-		r = require(s, s->query->count_by, g.path);
-	if (r == 0 && s->query->sum.data != NULL && !g.total.has_member)
-		r = require(s, s->query->sum, g.total.path);
+		r = by.n != 0 ? count_groups(&g, a) : answer_one_group(&g, a);
+	if (r == 0)
+		r = require(&g);
 	grouping_release(&g);
 	return r;
 }

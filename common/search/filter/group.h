@@ -1,13 +1,13 @@
 /*
- * group.h - counts the selected documents by the values of a member.
+ * group.h - counts the selected documents by the values of members.
  */
 #ifndef SEARCH_GROUP_H
 #define SEARCH_GROUP_H
 
 #include "search/query/answer.h"
 
-/* Answers search_query.count_by and sum. The selection must hold only results.
- * KV_ETOOBIG, KV_EDATA, or the errors of select_documents(). */
+/* Answers search_query.count_by, sum and summaries. The selection must hold
+ * only results. KV_ETOOBIG, KV_EDATA, or the errors of select_documents(). */
 MUST_CHECK int group_selected(const struct scope *s, struct answer *a);
 
 #endif

@@ -104,7 +104,7 @@ bool mixture_is_pure(const struct scope *s, uint64_t path)
 }
 
 int mixture_judge(const struct value_mixture *c, const struct scope *s,
-		  struct where_word name)
+		  struct where_word name, enum mixture_use use)
 {
 	uint64_t numbers = c->counts[SCALAR_ZERO];
 	uint64_t times = c->counts[SCALAR_TIME];
@@ -125,11 +125,17 @@ int mixture_judge(const struct value_mixture *c, const struct scope *s,
 	if (figures + words != 0)
 		odd = words != 0 ? SCALAR_STRING : SCALAR_FIGURE;
 	key_text(name.text, shown[0]);
-	return err_set(
-		KV_EDATA,
-		"cannot sort by '%s': '%s' has %s there, which has no "
-		"certain place in the order; " MEMBER_REMEDY
-		", or sort by 'text(%s)'",
-		shown[0], key_text(hit_key(s, c->examples[odd].hit), shown[1]),
-		key_text(text_of(&c->examples[odd]), shown[2]), shown[0]);
+	key_text(hit_key(s, c->examples[odd].hit), shown[1]);
+	key_text(text_of(&c->examples[odd]), shown[2]);
+	if (use == MIXTURE_OF_EXTREMES)
+		return err_set(KV_EDATA,
+			       "cannot compare the values of '%s': '%s' has %s "
+			       "there, which has no certain place in the "
+			       "order; " MEMBER_REMEDY,
+			       shown[0], shown[1], shown[2]);
+	return err_set(KV_EDATA,
+		       "cannot sort by '%s': '%s' has %s there, which has no "
+		       "certain place in the order; " MEMBER_REMEDY
+		       ", or sort by 'text(%s)'",
+		       shown[0], shown[1], shown[2], shown[0]);
 }

@@ -446,7 +446,7 @@ static int judge(struct ordering *o)
 		struct where_order_key *by = &o->by.keys[k];
 		int r = by->as_text ? 0
 				    : mixture_judge(&o->mixtures[k], o->scope,
-						    by->path);
+						    by->path, MIXTURE_OF_SORT);
 
 		if (r < 0)
 			return r;

@@ -20,6 +20,9 @@
 #define PLACES_MAX 1200
 /* Limbs that the carry out of an int64_t can fill. */
 #define CARRY_LIMBS 3
+#define AVERAGE_DIGITS 15u
+/* Zeros that give any quotient so many digits, and one to round by. */
+#define QUOTIENT_PLACES 36
 
 /* ---- arithmetic ---- */
 
@@ -95,10 +98,38 @@ static bool carry(const struct totalling *t, const struct exact_sum *sum,
 	return rest == 0;
 }
 
+/* Divides the digits, of which the first is 0 and `whole` precede the point.
+ * Only places after the point are rounded, half away from zero. */
+static void divide(char *digits, size_t n, size_t whole, uint64_t by)
+{
+	size_t first = n, kept;
+	uint64_t rest = 0;
+	bool rises;
+
+	for (size_t i = 0; i < n; i++) {
+		rest = 10 * rest + (uint64_t)(digits[i] - '0');
+		digits[i] = (char)('0' + rest / by);
+		rest %= by;
+		if (first == n && digits[i] != '0')
+			first = i;
+	}
+	kept = MIN(MAX(first + AVERAGE_DIGITS, whole), n - 1);
+	rises = digits[kept] >= '5';
+	for (size_t i = kept; i < n; i++)
+		digits[i] = '0';
+	while (rises) {
+		assert(kept != 0);
+		rises = digits[--kept] == '9';
+		digits[kept] = (char)(rises ? '0' : digits[kept] + 1);
+	}
+}
+
 /* In the form that the value of a group has. */
 static int write_sum(struct totalling *t, const struct exact_sum *sum,
-		     struct buf *out)
+		     bool averages, struct buf *out)
 {
+	int exponent = sum->from * LIMB_DIGITS - PLACES_MAX;
+	size_t begin;
 	int digits[2 * PLACES_MAX / LIMB_DIGITS + CARRY_LIMBS];
 	struct buf key = {0};
 	bool ok;
@@ -106,9 +137,20 @@ static int write_sum(struct totalling *t, const struct exact_sum *sum,
 	t->room.len = 0;
 	if (!carry(t, sum, 1, digits) && carry(t, sum, -1, digits))
 		buf_append_char(&t->room, '-');
+	begin = t->room.len;
+	buf_append_char(&t->room, '0');
 	for (int i = sum->to + CARRY_LIMBS - 1; i >= sum->from; i--)
 		buf_printf(&t->room, "%0*d", LIMB_DIGITS, digits[i]);
-	buf_printf(&t->room, "e%d", sum->from * LIMB_DIGITS - PLACES_MAX);
+	if (averages) {
+		int whole = (int)(t->room.len - begin) + exponent;
+
+		buf_printf(&t->room, "%0*d", QUOTIENT_PLACES, 0);
+		exponent -= QUOTIENT_PLACES;
+		if (!buf_failed(&t->room))
+			divide(t->room.data + begin, t->room.len - begin,
+			       (size_t)MAX(whole, 0), sum->summed);
+	}
+	buf_printf(&t->room, "e%d", exponent);
 	if (scope_reserve(t->scope, out, t->room.len) == NULL)
 		return KV_ENOMEM;
 	ok = !buf_failed(&t->room) &&
@@ -127,7 +169,7 @@ static int refuse(const struct totalling *t, struct slice json)
 	return err_set(KV_EDATA,
 		       "cannot sum '%s': '%s' has %s there, which is not a "
 		       "number; " MEMBER_REMEDY,
-		       key_text(t->scope->query->sum, shown[0]),
+		       key_text(t->name, shown[0]),
 		       key_text(hit_key(t->scope, t->hit), shown[1]),
 		       *json.data == '{' ? "an object"
 					 : key_text(json, shown[2]));
@@ -218,19 +260,16 @@ int total_take(struct totalling *t, struct totalling *from, size_t group)
 	return r;
 }
 
-int total_write(struct totalling *t, size_t group, struct answer *a,
-		struct search_text *text)
+int total_write(struct totalling *t, size_t group, bool averages,
+		struct buf *out, struct exact_sum *counts)
 {
 	const struct exact_sum *sum = sum_of(t, group);
-	size_t before = a->snippets.len, max = t->scope->query->reply_max;
-	int r = sum != NULL ? write_sum(t, sum, &a->snippets) : KV_ENOMEM;
 
-	if (r != 0)
-		return r;
-	text->value.len = a->snippets.len - before;
-	text->summed = sum->summed;
-	text->skipped = sum->skipped;
-	return max != 0 && a->snippets.len > max ? search_refuse_reply(max) : 0;
+	if (sum == NULL)
+		return KV_ENOMEM;
+	*counts = *sum;
+	return averages && sum->summed == 0 ? 0
+					    : write_sum(t, sum, averages, out);
 }
 
 void total_release(struct totalling *t)

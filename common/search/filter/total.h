@@ -1,5 +1,6 @@
 /*
- * total.h - exact sums of search_query.sum over numbered groups of documents.
+ * total.h - exact sums and averages of a member over numbered groups of
+ * documents.
  */
 #ifndef SEARCH_TOTAL_H
 #define SEARCH_TOTAL_H
@@ -13,9 +14,10 @@ struct exact_sum {
 	uint64_t summed, skipped;
 };
 
-/* Starts as zeros, except for `scope` and `path`. */
+/* Starts as zeros, except for `scope`, `name` and `path`. */
 struct totalling {
 	const struct scope *scope;
+	struct slice name;
 	uint64_t path;
 	struct buf sums, limbs, room;
 	bool has_member; /* some document had */
@@ -34,10 +36,10 @@ MUST_CHECK int total_add(struct totalling *t, size_t group);
 /* Makes a group of another totalling the current document. KV_ENOMEM. */
 MUST_CHECK int total_take(struct totalling *t, struct totalling *from,
 			  size_t group);
-/* Appends the sum of a group to a->snippets, and describes it in `text`, except
- * for its address. KV_ETOOBIG, KV_ENOMEM. */
-MUST_CHECK int total_write(struct totalling *t, size_t group, struct answer *a,
-			   struct search_text *text);
+/* Appends the sum of a group as JSON, or its average to 15 significant digits,
+ * which is nothing if it has no numbers. *counts gets the counts. KV_ENOMEM. */
+MUST_CHECK int total_write(struct totalling *t, size_t group, bool averages,
+			   struct buf *out, struct exact_sum *counts);
 void total_release(struct totalling *t);
 
 #endif

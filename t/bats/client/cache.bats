@@ -44,6 +44,29 @@ clean_up() {
 	assert_output $'a\nb'
 }
 
+@test "a damaged value is replaced" {
+	kv-cache k echo first-output
+	kv-serve --stop
+	flock s true
+	flip_text s first-output
+	assert_equal "$(kv-cache k echo second)" second
+	assert_equal "$(kv-cache k false)" second
+}
+
+@test "the output is stored after a restart of the server" {
+	unset KV_DIR
+	start_server
+	kv-cache -t 60 k sh -c 'echo >held; read -r _ <go; echo value; echo >held' >out 3>&- &
+	caller=$!
+	await_fifo held
+	kill_server
+	notify_fifo go
+	await_fifo held
+	start_server
+	ended 0 "$caller"
+	assert_equal "$(kv-get k)" value
+}
+
 @test "the output expires with --ttl" {
 	kv-cache --ttl 1h k echo old
 	kv-get -j k | jq -en 'input | .ttl > 3000 and .ttl <= 3600'

@@ -4,7 +4,7 @@ setup() {
 	load ../support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 	programs=(kv-serve kv-get kv-set kv-del kv-search kv-cluster kv-bench
-		kv-ls kv-edit kv-stat kv-watch kv-env kv-queue kv-cache)
+		kv-ls kv-edit kv-stat kv-watch kv-env kv-queue kv-cache kv-mv)
 }
 
 @test "--help prints a usage on standard output and exits 0" {

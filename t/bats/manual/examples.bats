@@ -19,6 +19,7 @@ shown() {
 @test "the sessions of kv-backup(1)" { shown kv-backup.1; }
 @test "the sessions of kv-cluster(1)" { shown kv-cluster.1; }
 @test "the sessions of kv-del(1)" { shown kv-del.1; }
+@test "the sessions of kv-mv(1)" { shown kv-mv.1; }
 @test "the sessions of kv-cache(1)" { shown kv-cache.1; }
 @test "the sessions of kv-edit(1)" { shown kv-edit.1; }
 @test "the sessions of kv-env(1)" { shown kv-env.1; }

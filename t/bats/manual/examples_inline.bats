@@ -172,12 +172,11 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 }
 
 # bats test_tags=full
-@test "kv-query(7): sqlite3 averages a column" {
+@test "kv-query(7): sqlite3 ranks a column" {
 	need sqlite3
 	kv-set order:1 '{"city":"York","total":120}'
 	kv-set order:2 '{"city":"York","total":80}'
-	kv-set order:3 '{"city":"York"}'
-	assert_equal "$(follow kv-query.7 'CREATE TABLE')" 'York|100.0'
+	assert_equal "$(follow kv-query.7 'CREATE TABLE')" $'York|120|1\nYork|80|2'
 }
 
 # convert COMMAND INPUT - kv-import(7) turns INPUT into the key db:port.

@@ -33,15 +33,6 @@ script() {
 	[ -s script ]
 }
 
-@test "a renamed key keeps its TTL, and other keys stay" {
-	script 'Renaming a prefix'
-	kv-set older 1
-	run -0 timeout 60 sh script
-	run -0 dump
-	assert_output $'new:1\tada\nolder\t1'
-	[ "$(kv-get --print-ttl new:1)" -gt 3000 ]
-}
-
 @test "a comparison lists each difference, and changes nothing" {
 	script 'Comparing two stores'
 	kv-set -d a.kv first 1
@@ -114,7 +105,7 @@ cut_off() {
 @test "without a server each recipe fails and prints no result" {
 	for title in 'A configuration' \
 		'Reacting to changes' 'A counter' \
-		'Renaming a prefix' 'Deleting what a search finds' \
+		'Deleting what a search finds' \
 		'Undoing a change'; do
 		for variant in script unseeded; do
 			$variant "$title"
@@ -188,27 +179,6 @@ cut_off() {
 	run -0 recipe
 	run -0 recipe
 	assert_equal "$(cat reports)" sent
-}
-
-@test "renaming keeps awkward values, types and vectors, and deletes nothing if the copy fails" {
-	unseeded 'Renaming a prefix'
-	for value in "${awkward[@]}"; do
-		store s "old:$value" "$value"
-	done
-	kv-set --bulk --json <<-'END'
-		{"key":"old:hash","type":"hash","value":{"a":"1"}}
-		{"key":"old:vector","value":"v","vector":[1,2]}
-	END
-	dump | sed 's/^old:/new:/' >expected
-	cp script whole
-	cut_off kv-set
-	run -69 recipe
-	mv whole script
-	run -0 recipe
-	dump | cmp - expected
-	run -0 kv-get --json new:hash new:vector
-	assert_line -n 0 --partial '"type":"hash"'
-	assert_line -n 1 --partial '"vector":[1,2]'
 }
 
 @test "equal stores compare as equal, and an unreadable one is an error" {

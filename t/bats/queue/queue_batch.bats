@@ -159,6 +159,54 @@ exists() { kv-get "$1" >/dev/null; }
 	assert_equal "$(kv-get -k)" q:a
 }
 
+@test "the lines of jobs that run at once stay whole" {
+	seq 4 | kv-queue add --lines q:
+	kv-queue work -P 4 --arg --results done: q: \
+		awk 'BEGIN { while (i++ < 20000) { print "job", ARGV[1], "wrote", i; fflush() } }' |
+		dd bs=200 status=none >out
+	assert_equal "$(grep -cE '^job [1-4] wrote [0-9]+$' out)" 80000
+}
+
+@test "a server with a low limit gets less of the output" {
+	unset KV_DIR
+	start_server --max-line 32K
+	printf 'q:%s\t%s\n' a 0 b 3 | kv-set --bulk
+	run -1 kv-queue work --arg --tries 1 --results done: q: sh -c 'seq 30000; exit "$1"' sh
+	has done:a '.truncated and .attempts == 1 and (.stdout | endswith("\n30000\n"))'
+	has done:b '.truncated and .status == 3'
+}
+
+@test "a long job is known by its hash" {
+	head -c 70000 /dev/zero | tr '\0' a >job
+	kv-queue add q: - <job
+	kv-queue work --results done: q: true
+	has "$(kv-get -k)" '(.job | length) == 65536 and (.job_xxh128 | length) == 32'
+	assert_equal "$(kv-queue add --new --results done: q: - <job)" ''
+	head -c 65536 job | kv-queue add --new --results done: q: - | grep -q q:
+}
+
+# bats test_tags=full
+@test "what a stalled reader has left in the pipe is in the result" {
+	kv-set q:a x
+	kv-queue work --results done: q: sh -c 'sleep 600 3>&- & echo $! >daemon; head -c 120000 /dev/zero; echo end; echo >held' 3>&- |
+		(read -r _ <go; wc -c >count) 3>&- &
+	reader=$!
+	await_fifo held
+	run -1 kv-queue wait -w 1.5 q:
+	notify_fifo go
+	eventually exists done:a
+	kill "$(cat daemon)"
+	ended 0 "$reader"
+	has done:a '.stdout | endswith("end\n")'
+}
+
+# bats test_tags=full
+@test "a stopped job runs out of time, and not out of its lease" {
+	kv-set q:a x
+	run -1 kv-queue work --lease 3 --time-limit 4 --tries 1 --results done: q: sh -c 'kill -STOP $$'
+	has done:a '.status == 124'
+}
+
 @test "the output of a child that outlives the command is recorded" {
 	kv-set q:a x
 	kv-queue work --results done: q: bash -c 'exec > >(tac); echo 1; echo 2' >out

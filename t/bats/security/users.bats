@@ -40,6 +40,21 @@ start_guarded() {
 	[ "$(as root kv-get config:x)" = 1 ]
 }
 
+@test "a rename needs the rights to read and write the old name, and write the new" {
+	add_user drop w:drop: rw:app:
+	start_guarded
+	printf '%s\t1\n' app:x config:x drop:x | kv-set --bulk
+	run -77 as deploy kv-mv config:x app:y
+	run -77 as deploy kv-mv app:x config:y
+	run -77 as deploy kv-mv -p config: app:c:
+	run -77 as deploy kv-mv -p app: ''
+	run -77 as deploy kv-mv -p ap app:
+	run -77 as drop kv-mv drop:x app:y
+	run -77 as drop kv-mv -p drop: app:d:
+	as deploy kv-mv -p app: app:old:
+	assert_equal "$(kv-get -k -p '')" $'app:old:x\nconfig:x\ndrop:x'
+}
+
 @test "only an admin may inject sync failures" {
 	start_guarded
 	as deploy kv-set app:x 1

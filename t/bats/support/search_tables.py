@@ -5,6 +5,7 @@ usage: search_tables.py FIRST_SEED LAST_SEED [CLIENT_OPTION...]
 """
 import csv
 import io
+import math
 import random
 import sqlite3
 import subprocess
@@ -12,6 +13,11 @@ import sys
 from decimal import Decimal
 
 COLUMNS = ["id", "city", "code", "qty", "total"]
+GROUPS = {"city": "city", "year(day)": "substr(day, 1, 4)",
+          "month(day)": "substr(day, 1, 7)", "day(day)": "substr(day, 1, 10)"}
+SUMMARIES = [*((f, name) for f in ("sum", "avg", "min", "max")
+               for name in ("qty", "total")),
+             *((f, name) for f in ("min", "max") for name in ("city", "day"))]
 CITIES = ["York", "New York", "Zürich", "Paris, TX", 'The "Hub"', "a;b"]
 CODES = ["12E3", "0071", "A-17", "4711"]
 # The delimiter, and what becomes of the separators in 1,200.00.
@@ -28,10 +34,10 @@ def run(program, *args, text=None):
 def load(rng, prefix, delimiter, separators):
     """SQLite gets the totals in cents, so that its sums are exact too."""
     db = sqlite3.connect(":memory:")
-    db.execute(f"CREATE TABLE t ({','.join(COLUMNS)})")
+    db.execute(f"CREATE TABLE t ({','.join(COLUMNS)}, day)")
     sheet = io.StringIO()
     writer = csv.writer(sheet, delimiter=delimiter)
-    writer.writerow(COLUMNS)
+    writer.writerow([*COLUMNS, "day"])
     for i in range(rng.randint(50, 300)):
         row = [f"{prefix}{i}", rng.choice(CITIES), rng.choice(CODES),
                rng.choice([None, *range(13)])]
@@ -39,8 +45,10 @@ def load(rng, prefix, delimiter, separators):
         if rng.random() < 0.9:
             cents = rng.randint(-500, 10 ** rng.randint(2, 9))
             cell = f"{Decimal(cents) / 100:,.2f}"
-        db.execute("INSERT INTO t VALUES (?,?,?,?,?)", [*row, cents])
-        writer.writerow([*row, cell.translate(str.maketrans(separators))])
+        day = (f"{rng.randint(2024, 2026)}-{rng.randint(1, 12):02}-"
+               f"{rng.choice([1, 9, 28]):02}")
+        db.execute("INSERT INTO t VALUES (?,?,?,?,?,?)", [*row, cents, day])
+        writer.writerow([*row, cell.translate(str.maketrans(separators)), day])
     done = run("kv-set", "--bulk", "--format", "csv", "--key", "id",
                text=sheet.getvalue())
     assert done.returncode == 0, done
@@ -107,6 +115,42 @@ def ask(rng, db, prefix):
             sorted if by == "code" else list)
 
 
+def summarize(rng, db, prefix):
+    args, source = conditions(rng, db)
+    if rng.random() < 0.5:
+        pattern = rng.choice(["*York", "Z?rich", "[N-Z]*", "*[;,]*", "*r*k"])
+        op, test = rng.choice([("~", "GLOB"), ("!~", "NOT GLOB")])
+        args += ["--where", f"city{op}{pattern}"]
+        source += f" AND city {test} '{pattern}'"
+    groups = rng.sample(sorted(GROUPS), rng.randint(0, 3))
+    summaries = rng.choices(SUMMARIES, k=rng.randint(1, 4))
+    select = [GROUPS[group] for group in groups]
+    order = ",".join(select)
+    if groups:
+        args += ["--count-by", ",".join(groups)]
+        source += f" GROUP BY {order}"
+        select.append("count(*)")
+    for function, name in summaries:
+        args += [f"--{function}", name]
+        select.append(f"coalesce(sum({name}), 0)" if function == "sum"
+                      else f"{function}({name})")
+    done = run("kv-search", "--csv", "--prefix", prefix, *args)
+    _, *rows = csv.reader(io.StringIO(done.stdout))
+    expected = sorted(db.execute(f"SELECT {','.join(select)} {source}"),
+                      key=lambda row: row[:len(groups)])
+    rows.sort(key=lambda row: row[:len(groups)])
+    assert len(rows) == len(expected) and not done.stderr, done
+    names = [*groups, "count"] if groups else []
+    for row, wanted in zip(rows, expected):
+        for name, cell, value in zip(names + [s[1] for s in summaries], row,
+                                     wanted, strict=True):
+            got = parse(name, cell)
+            assert (math.isclose(got, value, rel_tol=1e-13)
+                    if isinstance(value, float)
+                    else got == value or (got, value) == ("", None)), (
+                args, row, wanted)
+
+
 def main():
     for seed in range(int(sys.argv[1]), int(sys.argv[2]) + 1):
         print("seed", seed)
@@ -115,6 +159,7 @@ def main():
         db = load(rng, prefix, *LOCALES[seed % len(LOCALES)])
         for _ in range(10):
             ask(rng, db, prefix)
+            summarize(rng, db, prefix)
 
 
 main()

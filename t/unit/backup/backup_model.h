@@ -314,8 +314,9 @@ static inline int check_restore(struct moment at, struct slice prefix)
 
 static inline int check_position(uint64_t version)
 {
-	return check_restore((struct moment){MOMENT_POSITION, version},
-			     slice_str(""));
+	return check_restore(
+		(struct moment){.kind = MOMENT_POSITION, .value = version},
+		slice_str(""));
 }
 
 #endif

@@ -14,11 +14,11 @@
 static struct moment draw_moment(void)
 {
 	if (below(2) == 0)
-		return (struct moment){MOMENT_POSITION,
-				       states[below(nstates)].version};
-	return (struct moment){MOMENT_TIME,
-			       START_MS / 1000 +
-				       below((now_ms - START_MS) / 1000 + 1)};
+		return (struct moment){.kind = MOMENT_POSITION,
+				       .value = states[below(nstates)].version};
+	return (struct moment){.kind = MOMENT_TIME,
+			       .value = START_MS / 1000 +
+					below((now_ms - START_MS) / 1000 + 1)};
 }
 
 static void make_history(unsigned commits)
@@ -85,8 +85,10 @@ static void pruning_keeps_every_state_from_the_cutoff_on(void)
 		cutoff = now_ms / 1000 - 20;
 		CHECK_INT(prune(&archive, 20), 0);
 		for (uint64_t t = cutoff; t <= now_ms / 1000; t++)
-			CHECK_INT(check_restore((struct moment){MOMENT_TIME, t},
-						slice_str("")),
+			CHECK_INT(check_restore(
+					  (struct moment){.kind = MOMENT_TIME,
+							  .value = t},
+					  slice_str("")),
 				  0);
 		CHECK_INT(verify_archive(&archive), 0);
 	}
@@ -224,10 +226,11 @@ static void a_clock_that_was_far_ahead_hides_no_later_state(void)
 	skew_ms = 0;
 	make_history(50);
 	for (size_t i = 1; i < nstates; i++)
-		CHECK_INT(check_restore(
-				  (struct moment){MOMENT_TIME, states[i].time},
-				  slice_str("")),
-			  0);
+		CHECK_INT(
+			check_restore((struct moment){.kind = MOMENT_TIME,
+						      .value = states[i].time},
+				      slice_str("")),
+			0);
 	model_end();
 }
 

@@ -46,12 +46,14 @@ static uint64_t restored(struct moment at)
 
 static uint64_t at_time(uint64_t time_ms)
 {
-	return restored((struct moment){MOMENT_TIME, time_ms / 1000});
+	return restored(
+		(struct moment){.kind = MOMENT_TIME, .value = time_ms / 1000});
 }
 
 static uint64_t at_position(uint64_t version)
 {
-	return restored((struct moment){MOMENT_POSITION, version});
+	return restored(
+		(struct moment){.kind = MOMENT_POSITION, .value = version});
 }
 
 static void write_length(size_t len)
@@ -154,7 +156,7 @@ static void a_rolled_back_store_claims_no_time_before_its_backup(void)
 
 static void each_choice_is_a_state_of_its_own(void)
 {
-	const struct moment at = {MOMENT_POSITION, 2};
+	const struct moment at = {.kind = MOMENT_POSITION, .value = 2};
 	struct simfs *copy;
 	struct timeline t;
 	struct point p;

@@ -88,10 +88,10 @@ static bool state_is(struct moment at, const char *expected)
 
 static struct moment second(unsigned n)
 {
-	return (struct moment){MOMENT_TIME, AT(n) / 1000};
+	return (struct moment){.kind = MOMENT_TIME, .value = AT(n) / 1000};
 }
 
-static const struct moment latest = {MOMENT_LATEST, 0};
+static const struct moment latest = {.kind = MOMENT_LATEST};
 
 static void a_base_is_the_state_at_the_end_of_its_listing(void)
 {

@@ -163,6 +163,7 @@ static void random_request(struct request *r, struct change *changes,
 	case OP_SEARCH_FULL_TEXT: /* see searches_survive_...() */
 	case OP_SEARCH_EMBEDDING:
 	case OP_COMMAND:
+	case OP_RENAME:
 	case OP_CLUSTER: /* see orders_survive_writing_and_reading() */
 		break;
 	}

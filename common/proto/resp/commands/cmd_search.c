@@ -92,6 +92,8 @@ static bool take_pair(struct options *o, struct slice word, struct slice arg)
 		q->count_by = arg;
 	} else if (word_is(word, "sum")) {
 		q->sum = arg;
+	} else if (word_is(word, "summaries")) {
+		q->summaries = arg;
 	} else if (word_is(word, "where") || word_is(word, "or")) {
 		if (word_is(word, "or") && q->nwhere < SEARCH_WHERE_MAX)
 			q->alternatives |= 1u << q->nwhere;
@@ -164,8 +166,25 @@ static void write_sum(struct buf *out, const struct search_hit *hit, bool first,
 	resp_integer(out, (int64_t)hit->text->skipped);
 }
 
+static void write_row(struct buf *out, const struct search_hit *hit, bool first,
+		      unsigned flags)
+{
+	struct search_cell cell;
+	size_t n = 0;
+
+	(void)first;
+	(void)flags;
+	for (struct slice row = hit->key; search_cell_take(&row, &cell);)
+		n++;
+	resp_array(out, n);
+	for (struct slice row = hit->key; search_cell_take(&row, &cell);)
+		resp_bulk(out, cell.text);
+}
+
 static struct hit_encoder encoder_for(const struct options *o)
 {
+	if (search_has_rows(&o->query))
+		return (struct hit_encoder){write_row, 0};
 	if (o->query.sum.data != NULL)
 		return (struct hit_encoder){write_sum, 0};
 	if (o->query.count_by.data != NULL)

@@ -1,0 +1,285 @@
+/*
+ * kv-backup_restore.c - makes a store equal to a state of the archive.
+ *
+ * The state is dumped to a spool, which then replaces the prefix. The archive's
+ * own store is backed up before that, so the restore can be undone; and after
+ * it, so that the archive's latest state is not the one that was replaced.
+ */
+#include "cli/program.h"
+#include "kv-backup_parts.h"
+
+#include "backup/capture.h"
+#include "backup/report.h"
+#include "backup/restore_note.h"
+#include "backup/timeline.h"
+#include "cli/load/bulk.h"
+#include "client/client.h"
+#include "client/open.h"
+
+#include <xxhash.h>
+
+struct restoration {
+	const struct job *job;
+	struct archive archive;
+	struct restore_note note;
+	bool exists, has_keys; /* the store */
+	bool is_own;
+	bool resumes;
+	bool has_note; /* an archive on a read-only disk gets none */
+	int dump;
+};
+
+/* ---- the store ---- */
+
+static int examine_store(struct restoration *x, bool creates)
+{
+	const struct request any = {.op = OP_SCAN,
+				    .has_range = true,
+				    .range = {.limit = 1, .keys_only = true}};
+	struct kv_options where = x->job->where;
+	struct reply reply;
+	kv *db = NULL;
+	int r;
+
+	where.read_only = !creates;
+	where.create = creates;
+	r = kv_open(&db, &where);
+	if (r == 0)
+		r = client_ask(db, &any, &reply);
+	x->has_keys = r == 0 && (reply.nitems != 0 || reply.cursor.len != 0);
+	if (r == 0)
+		r = capture_identify(db, &x->note.store);
+	kv_close(db);
+	x->exists = r == 0;
+	return r;
+}
+
+static int load(const struct restoration *x)
+{
+	const struct job *job = x->job;
+	const struct bulk_options o = {
+		.input = {.format = INPUT_DUMP,
+			  .has_format = true,
+			  .warn = program_complain},
+		.replace = job->prefix.len != 0 ? job->prefix.data : "",
+		.force = true,
+		.progress_fd = STDERR_FILENO,
+	};
+	struct kv_options where = job->where;
+	uint64_t count;
+
+	where.read_only = false;
+	if (lseek(x->dump, 0, SEEK_SET) != 0)
+		return err_sys(errno, "cannot read the dump");
+	return bulk_load_fd(&where, x->dump, "the dump", &o, &count);
+}
+
+/* ---- the archive ---- */
+
+typedef int timeline_fn(struct restoration *x, const struct timeline *t);
+
+static int with_timeline(struct restoration *x, timeline_fn *fn)
+{
+	struct archive_lock lock = lock_for_reading(x->archive.dir);
+	struct timeline t = {0};
+	int r = archive_list_some(&x->archive);
+
+	if (r == 0)
+		r = timeline_read(&t, &x->archive);
+	if (r == 0 && t.count == 0)
+		r = timeline_find(&t, &x->archive, x->job->at,
+				  &(struct point){0});
+	if (r == 0)
+		r = fn(x, &t);
+	timeline_release(&t);
+	unlock(&lock);
+	return r;
+}
+
+static int find_owner(struct restoration *x, const struct timeline *t)
+{
+	uint64_t id = timeline_member(t, t->periods[t->count - 1].end - 1)->id;
+
+	x->is_own = x->exists && id != 0 && id == x->note.store;
+	return 0;
+}
+
+static int pin(struct restoration *x, const struct timeline *t)
+{
+	struct point p;
+	int r = x->note.at.kind != MOMENT_FILE
+			? timeline_find(t, &x->archive, x->job->at, &p)
+			: 1;
+
+	if (r == 0)
+		x->note.at = timeline_pin(&x->archive, &p);
+	return r == 1 ? 0 : r;
+}
+
+static int name_undo(struct restoration *x, const struct timeline *t)
+{
+	if (x->note.undo[0] == '\0')
+		timeline_name_latest(t, &x->archive, x->note.undo);
+	return 0;
+}
+
+static int dump(struct restoration *x, const struct timeline *t)
+{
+	struct out out;
+	int r = pin(x, t);
+
+	if (r != 0)
+		return r;
+	x->dump = spool_open("the dump");
+	if (x->dump < 0)
+		return x->dump;
+	out_init(&out, x->dump, "a file in $TMPDIR");
+	r = report_dump(&x->archive, x->note.at, x->job->prefix, false, &out);
+	if (r == 0)
+		r = out_flush(&out);
+	buf_release(&out.buf);
+	return r;
+}
+
+static int write_note(struct restoration *x)
+{
+	if (!x->is_own && access(x->archive.dir, W_OK) != 0)
+		return 0;
+	x->has_note = true;
+	return restore_note_write(&x->archive, &x->note);
+}
+
+/* ---- the steps ---- */
+
+static uint64_t hash_command(const struct job *job)
+{
+	const char *at = job->at_text != NULL ? job->at_text : "";
+
+	return XXH3_64bits_withSeed(
+		       job->prefix.data, job->prefix.len,
+		       XXH3_64bits_withSeed(at, strlen(at), job->choice)) |
+	       1;
+}
+
+static int begin(struct restoration *x)
+{
+	const struct kv_options *where = &x->job->where;
+	struct restore_note earlier;
+	char time[TIME_TEXT_MAX];
+	int r = open_is_new_store(where) ? 0 : examine_store(x, false);
+
+	x->note.command = hash_command(x->job);
+	x->resumes = r == 0 && x->exists &&
+		     restore_note_read(&x->archive, x->note.store, &earlier) &&
+		     earlier.command == x->note.command;
+	if (x->resumes) {
+		x->note = earlier;
+		err_set(0,
+			"completing an interrupted restore to the state of %s",
+			time_text(earlier.at.time_ms / 1000, time));
+		program_complain();
+	}
+	return r != 0 ? r : with_timeline(x, find_owner);
+}
+
+/* The latest state is chosen first, since the backup adds a later one. A store
+ * in Ceph that was created again has the ID of the old one. */
+static int save_present(struct restoration *x)
+{
+	struct err_saved why;
+	int r = 0;
+
+	if (x->job->at.kind == MOMENT_LATEST &&
+	    (r = with_timeline(x, pin)) == 0)
+		r = write_note(x);
+	if (r != 0)
+		return r;
+	r = write_archive(x->job);
+	err_save(&why);
+	if (r == KV_EDATA && why.cause == CAUSE_OTHER_STORE) {
+		x->is_own = false;
+		return 0;
+	}
+	if (r == KV_EDAMAGED && x->job->force)
+		program_complain();
+	else if (r != 0)
+		return err_set(
+			r, "cannot back up the present state: %s%s", why.text,
+			r == KV_EDAMAGED ? "; --force restores anyway" : "");
+	return with_timeline(x, name_undo);
+}
+
+/* It changes no key. */
+static int prepare(struct restoration *x)
+{
+	int r = begin(x);
+
+	if (r == 0 && x->is_own)
+		r = save_present(x);
+	if (r == 0 && !x->is_own && x->has_keys && !x->resumes &&
+	    !x->job->force)
+		return err_set(KV_EDATA,
+			       "the store has keys, and '%s' is not its "
+			       "archive: --force replaces %s, without a backup",
+			       x->archive.dir,
+			       x->job->prefix.len != 0 ? "those with the prefix"
+						       : "them all");
+	if (r == 0)
+		r = with_timeline(x, dump);
+	if (r == 0 && !x->exists)
+		r = examine_store(x, true);
+	if (r == 0 && !x->is_own && !x->has_keys && x->job->prefix.len == 0)
+		x->note.heir_of =
+			x->archive.members[x->archive.count - 1].number;
+	return r != 0 ? r : write_note(x);
+}
+
+static int finish(struct restoration *x)
+{
+	int r = x->is_own ? write_archive(x->job) : 0;
+
+	if (r == KV_EDAMAGED && x->job->force) {
+		program_complain();
+		r = 0;
+	}
+	if (r != 0 || !x->has_note)
+		return r;
+	x->note.command = 0;
+	return x->note.heir_of != 0
+		       ? write_note(x)
+		       : restore_note_remove(&x->archive, x->note.store);
+}
+
+/* For a restore that has not touched the store. */
+static int withdraw(struct restoration *x, int code)
+{
+	struct err_saved why;
+
+	err_save(&why);
+	if (x->has_note && !x->resumes &&
+	    restore_note_remove(&x->archive, x->note.store) != 0)
+		program_complain();
+	return err_restore(code, &why);
+}
+
+int restore_archive(const struct job *job, struct out *out)
+{
+	struct restoration x = {
+		.job = job, .archive = job_archive(job), .dump = -1};
+	int r = prepare(&x);
+
+	if (r == 0 && x.note.undo[0] != '\0') {
+		buf_printf(&out->buf, "%s\n", x.note.undo);
+		r = out_flush(out);
+	}
+	if (r != 0)
+		r = withdraw(&x, r);
+	else if ((r = load(&x)) == KV_EUSAGE || r == KV_EPERM)
+		r = withdraw(&x, r);
+	if (r == 0)
+		r = finish(&x);
+	if (x.dump >= 0)
+		close(x.dump);
+	archive_release(&x.archive);
+	return r;
+}

@@ -1,0 +1,146 @@
+/*
+ * kv-edit_many.c - see kv-edit_many.h.
+ */
+#include "kv-edit_many.h"
+
+#include "base/arena.h"
+#include "base/err.h"
+#include "client/client.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define KEYS_AT_ONCE 1000U
+
+struct change edit_change(const struct item *old, struct slice value)
+{
+	struct change c = {.key = old->key,
+			   .kind = CHANGE_NOTHING,
+			   .condition =
+				   old->found ? KV_IF_VERSION : KV_IF_ABSENT,
+			   .if_version = old->version};
+
+	if (old->found ? slice_eq(value, old->value) : value.len == 0)
+		return c;
+	c.kind = CHANGE_SET;
+	c.value = value;
+	c.vector = old->vector;
+	c.expires_ms = old->expires_ms;
+	return c;
+}
+
+static int by_key(const void *a, const void *b)
+{
+	return slice_cmp(((const struct change *)a)->key,
+			 ((const struct change *)b)->key);
+}
+
+void many_begin(struct edit_many *m)
+{
+	struct change *keys = m->keys.changes;
+	size_t n = 1;
+
+	if (m->keys.count == 0)
+		return;
+	qsort(keys, m->keys.count, sizeof(*keys), by_key);
+	for (size_t i = 1; i < m->keys.count; i++)
+		if (!slice_eq(keys[i].key, keys[n - 1].key))
+			keys[n++] = keys[i];
+	m->keys.count = n;
+}
+
+static int connect_once(const struct edit_many *m)
+{
+	return *m->db == NULL ? kv_open(m->db, m->where) : 0;
+}
+
+static int edit_one(struct edit_many *m, const struct item *old)
+{
+	char text[KEY_TEXT_MAX];
+	struct err_saved why;
+	struct slice value;
+	struct change c;
+	int r;
+
+	if (old->damaged)
+		return client_damaged(old);
+	r = old->part ? err_set(KV_EDATA, "it holds a collection, not a string")
+		      : m->edit(m->arg, old, &value);
+	if (r != 0) {
+		err_save(&why);
+		return r == KV_ENOTFOUND
+			       ? r
+			       : err_set(r, "cannot edit '%s': %s",
+					 key_text(old->key, text), why.text);
+	}
+	c = edit_change(old, value);
+	r = batch_add(&m->changes, &c);
+	return r != 0 || !m->keeps_olds
+		       ? r
+		       : batch_add(&m->olds,
+				   &(struct change){.value = old->value});
+}
+
+int many_prepare(struct edit_many *m)
+{
+	struct slice keys[KEYS_AT_ONCE];
+	struct request req = {.op = OP_MGET,
+			      .keys = keys,
+			      .nkeys = KEYS_AT_ONCE,
+			      .keys_expected = m->keys.count,
+			      .exact_deadlines = true};
+	struct arena memory = {0};
+	struct reply reply, page;
+	int r = 0;
+
+	batch_clear(&m->changes);
+	batch_clear(&m->olds);
+	while (r == 0 && m->changes.count < m->keys.count &&
+	       (r = connect_once(m)) == 0) {
+		req.nkeys = MIN(req.nkeys, m->keys.count - m->changes.count);
+		for (size_t i = 0; i < req.nkeys; i++)
+			keys[i] = m->keys.changes[m->changes.count + i].key;
+		r = client_ask_any_type(*m->db, &req, &reply);
+		if (r == KV_ETOOBIG && req.nkeys > 1) {
+			req.nkeys /= 2;
+			r = 0;
+			continue;
+		}
+		arena_empty(&memory);
+		if (r == 0 && reply.nitems != req.nkeys)
+			r = err_set(KV_EPROTO, "invalid reply to mget");
+		if (r == 0 && !reply_clone(&page, &reply, &memory))
+			r = err_no_memory("the values");
+		for (size_t i = 0; r == 0 && i < req.nkeys; i++) {
+			page.items[i].key = keys[i];
+			r = edit_one(m, &page.items[i]);
+		}
+	}
+	arena_release(&memory);
+	return r;
+}
+
+int many_write(struct edit_many *m)
+{
+	const struct request req = {.op = OP_BULK_SET,
+				    .changes = m->changes.changes,
+				    .nchanges = m->changes.count,
+				    .exact_deadlines = true};
+	struct reply reply;
+	size_t i = 0;
+	int r;
+
+	while (i < req.nchanges && req.changes[i].kind == CHANGE_NOTHING)
+		i++;
+	if (i == req.nchanges)
+		return 0;
+	r = connect_once(m);
+	return r != 0 ? r : client_ask(*m->db, &req, &reply);
+}
+
+void many_release(struct edit_many *m)
+{
+	batch_release(&m->keys);
+	batch_release(&m->changes);
+	batch_release(&m->olds);
+}

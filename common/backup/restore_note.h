@@ -1,0 +1,37 @@
+/*
+ * restore_note.h - what an archive remembers of a restore into one store.
+ *
+ * While the restore runs, the note says which state was chosen, because "the
+ * latest" and "10 minutes ago" mean others by the time that it is repeated.
+ * After a restore into a new store, it lets that store continue the archive,
+ * unless another backup comes first. kv-backup(5) describes the file.
+ */
+#ifndef BACKUP_RESTORE_NOTE_H
+#define BACKUP_RESTORE_NOTE_H
+
+#include "backup/archive.h"
+#include "backup/moment.h"
+
+struct restore_note {
+	uint64_t store; /* its ID */
+	uint64_t
+		command; /* a hash of the options; 0: the restore is complete */
+	struct moment at; /* from timeline_pin() */
+	uint64_t heir_of; /* the archive's last file; 0: it may not continue */
+	char undo[TIME_TEXT_MAX]; /* see timeline_name_latest(); or empty */
+};
+
+/* False: there is none that can be read. */
+bool restore_note_read(const struct archive *a, uint64_t store,
+		       struct restore_note *note);
+/* 0 or KV_E... with err_text(). */
+MUST_CHECK int restore_note_write(const struct archive *a,
+				  const struct restore_note *note);
+MUST_CHECK int restore_note_remove(const struct archive *a, uint64_t store);
+
+/* For the writer of a listed archive. Whether some store may continue it; the
+ * notes of those that no longer may are removed. */
+bool restore_notes_have_heir(const struct archive *a);
+bool restore_note_is_heir(const struct archive *a, uint64_t store);
+
+#endif

@@ -1,0 +1,32 @@
+/*
+ * extreme.h - the least or greatest value of a member in numbered groups of
+ * documents, in the order of a sort. The functions are as those of total.h.
+ */
+#ifndef SEARCH_EXTREME_H
+#define SEARCH_EXTREME_H
+
+#include "search/filter/mixture.h"
+
+/* Starts as zeros, except for the first four. */
+struct extremes {
+	const struct scope *scope;
+	uint64_t path;
+	bool greatest;
+	bool as_text; /* see MIXTURE_AS_TEXT */
+
+	struct value_mixture mixture; /* of the documents that were read */
+	bool has_member;
+	struct buf slots, keys;
+	struct buf current, room; /* the document's key, or nothing */
+};
+
+MUST_CHECK int extremes_read(struct extremes *e, uint64_t hit,
+			     struct json_values *v);
+MUST_CHECK int extremes_add(struct extremes *e, size_t group);
+MUST_CHECK int extremes_take(struct extremes *e, const struct extremes *from,
+			     size_t group);
+/* The key (text/scalar.h); empty if the group has none. */
+struct slice extremes_of(const struct extremes *e, size_t group);
+void extremes_release(struct extremes *e);
+
+#endif

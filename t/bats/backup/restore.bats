@@ -1,0 +1,164 @@
+#!/usr/bin/env bats
+# kv-backup --restore.
+
+setup() {
+	load ../support/helper
+	load ../support/waits
+	cd "$BATS_TEST_TMPDIR" || exit
+	load ../support/stores
+	in_directory
+}
+
+clean_up() {
+	[ ! -S s/kv.sock ] || kv-serve --stop -d s 2>/dev/null || true
+}
+
+latest() { kv-backup --list archive | tail -n 1 | cut -f 5; }
+
+fill() {
+	kv-set --bulk --json <<-'END'
+		{"key":"a:hash","type":"hash","value":{"a":"1"}}
+		{"key":"a:ttl","value":"oak","ttl":3600}
+		{"key":"b:vector","value":"v","vector":[1,2]}
+	END
+	kv-backup archive
+	first=$(latest)
+	contents >good
+}
+
+spoil() {
+	kv-del a:hash
+	kv-set a:new 1
+	kv-set b:vector changed
+	contents >bad
+}
+
+check_own() {
+	fill
+	spoil
+	undo=$(kv-backup --restore archive)
+	contents | cmp - good
+	assert_equal "$(kv-search oak)" a:ttl
+	kv-backup --dump archive | kv-set -d copy --bulk --format dump
+	contents -d copy | cmp - good
+
+	kv-backup --restore --at "$undo" archive
+	contents | cmp - bad
+	kv-backup --restore --at "$first" -p a: archive
+	contents | cmp - <(grep '"a:' good; grep '"b:' bad)
+	assert_equal "$(kv-backup --list archive | cut -f 1)" range
+	kv-backup --verify archive
+}
+
+@test "a restore can be undone in a directory" { check_own; }
+
+@test "a restore can be undone on a server" {
+	on_server
+	check_own
+}
+
+@test "a restore can be undone in a Raft cluster" {
+	on_raft
+	check_own
+}
+
+@test "a masterless cluster is restored from full backups" {
+	on_masterless
+	kv-set a 1
+	kv-backup archive
+	kv-set b 2
+	undo=$(kv-backup --restore archive)
+	assert_equal "$(dump)" $'a\t1'
+	kv-backup --restore --at "$undo" archive
+	assert_equal "$(dump)" $'a\t1\nb\t2'
+}
+
+check_heir() {
+	fill
+	rm -r s
+	"$@"
+	run -0 kv-backup --restore archive
+	assert_output ''
+	contents | cmp - good
+	spoil
+	kv-backup archive
+	kv-set c 1
+	kv-backup archive
+	kv-backup --verify archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - <(contents)
+	kv-backup --restore -d old --at file:1 archive
+	contents -d old | cmp - good
+	kv-backup --prune --keep 1h archive
+	kv-backup --verify archive
+}
+
+@test "a new directory continues the archive" { check_heir in_directory; }
+@test "a new server continues the archive" { check_heir on_server; }
+@test "a new cluster continues the archive" { check_heir on_raft; }
+
+@test "a trial restore does not take the archive from its store" {
+	fill
+	kv-backup --restore -d trial archive
+	spoil
+	kv-backup archive
+	run -65 kv-backup -d trial archive
+	kv-backup --restore -d part -p a: archive
+	run -65 kv-backup -d part archive
+	assert_equal "$(kv-backup --list archive | cut -f 1)" range
+}
+
+@test "another store with keys needs --force" {
+	fill
+	kv-set -d other mine 1
+	run -65 kv-backup --restore -d other archive
+	assert_output --partial --force
+	assert_equal "$(dump -d other)" $'mine\t1'
+	kv-backup --restore -d other -f -p b: archive
+	assert_equal "$(kv-get -d other -k -p '')" $'b:vector\nmine'
+	kv-backup --restore -d other -f archive
+	contents -d other | cmp - good
+	run -65 kv-backup -d other archive
+}
+
+@test "a prefix that the state lacks is emptied, and other databases follow" {
+	fill
+	kv-set c:1 1
+	kv-set --db 2 k 1
+	kv-backup --restore -p c: archive
+	run -1 kv-get c:1
+	kv-get --db 2 k
+	kv-backup --restore --at "$first" archive
+	run -1 kv-get --db 2 k
+}
+
+@test "a state that cannot be restored changes nothing" {
+	fill
+	spoil
+	run -65 kv-backup --restore --at 2001-01-01 archive
+	run -65 kv-backup --restore --at 2001-01-01 -d new archive
+	run ! kv-backup --restore absent
+	flip archive/000000000001.base 20
+	run -65 kv-backup --restore archive
+	contents | cmp - bad
+	[ ! -e new ] && [ ! -e absent ]
+	run ! compgen -G 'archive/restore.*'
+}
+
+@test "an interrupted restore is completed, with the state that it chose" {
+	fill
+	spoil
+	# It is killed when it prints the position, after the backup.
+	run -141 python3 -c 'import os, signal
+r, w = os.pipe()
+os.close(r)
+os.dup2(w, 1)
+signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+os.execvp("kv-backup", ["kv-backup", "--restore", "archive"])'
+	contents | cmp - bad
+	kv-del a:ttl
+	undo=$(kv-backup --restore archive)
+	contents | cmp - good
+	kv-backup --restore --at "$undo" archive
+	contents | cmp - bad
+}
