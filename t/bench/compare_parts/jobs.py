@@ -90,7 +90,7 @@ SERIES = [
     Series("search", [
         Job("first filter", FILTER),
         Job("first word search", WORDS),
-        Job("filters until one is indexed", FILTER, 4),
+        Job("filters that build the index", FILTER, 20),
         *searches(""),
         Job("word searches, a key expires", f"{EXPIRE_ONE}; {WORDS}", 5),
         Job("filters, a key expires", f"{EXPIRE_ONE}; {FILTER}", 5),
