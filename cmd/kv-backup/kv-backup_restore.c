@@ -4,6 +4,8 @@
  * The state is dumped to a spool, which then replaces the prefix. The archive's
  * own store is backed up before that, so the restore can be undone; and after
  * it, so that the archive's latest state is not the one that was replaced.
+ * Those backups must not become what the next restore takes by default, unless
+ * all keys were restored: see RESTORE_NOTE_LATEST.
  */
 #include "cli/program.h"
 #include "kv-backup_parts.h"
@@ -16,14 +18,17 @@
 #include "client/client.h"
 #include "client/open.h"
 
+#include <inttypes.h>
 #include <xxhash.h>
 
 struct restoration {
 	const struct job *job;
 	struct archive archive;
 	struct restore_note note;
-	bool exists, has_keys; /* the store */
-	bool is_own;
+	struct restore_note latest;
+	bool exists, has_keys, has_prefix; /* the store */
+	bool is_own, is_heir;
+	bool has_latest; /* that note exists */
 	bool resumes;
 	bool has_note; /* an archive on a read-only disk gets none */
 	int dump;
@@ -31,13 +36,22 @@ struct restoration {
 
 /* ---- the store ---- */
 
+static int find_key(kv *db, struct slice prefix, bool *found)
+{
+	const struct request any = {
+		.op = OP_SCAN,
+		.has_range = true,
+		.range = {.prefix = prefix, .limit = 1, .keys_only = true}};
+	struct reply reply = {0};
+	int r = client_ask(db, &any, &reply);
+
+	*found = r == 0 && (reply.nitems != 0 || reply.cursor.len != 0);
+	return r;
+}
+
 static int examine_store(struct restoration *x, bool creates)
 {
-	const struct request any = {.op = OP_SCAN,
-				    .has_range = true,
-				    .range = {.limit = 1, .keys_only = true}};
 	struct kv_options where = x->job->where;
-	struct reply reply;
 	kv *db = NULL;
 	int r;
 
@@ -45,8 +59,9 @@ static int examine_store(struct restoration *x, bool creates)
 	where.create = creates;
 	r = kv_open(&db, &where);
 	if (r == 0)
-		r = client_ask(db, &any, &reply);
-	x->has_keys = r == 0 && (reply.nitems != 0 || reply.cursor.len != 0);
+		r = find_key(db, slice_str(""), &x->has_keys);
+	if (r == 0)
+		r = find_key(db, x->job->prefix, &x->has_prefix);
 	if (r == 0)
 		r = capture_identify(db, &x->note.store);
 	kv_close(db);
@@ -54,7 +69,7 @@ static int examine_store(struct restoration *x, bool creates)
 	return r;
 }
 
-static int load(const struct restoration *x)
+static int load(const struct restoration *x, uint64_t *count)
 {
 	const struct job *job = x->job;
 	const struct bulk_options o = {
@@ -63,15 +78,15 @@ static int load(const struct restoration *x)
 			  .warn = program_complain},
 		.replace = job->prefix.len != 0 ? job->prefix.data : "",
 		.force = true,
+		.is_literal = true,
 		.progress_fd = STDERR_FILENO,
 	};
 	struct kv_options where = job->where;
-	uint64_t count;
 
 	where.read_only = false;
 	if (lseek(x->dump, 0, SEEK_SET) != 0)
 		return err_sys(errno, "cannot read the dump");
-	return bulk_load_fd(&where, x->dump, "the dump", &o, &count);
+	return bulk_load_fd(&where, x->dump, "the dump", &o, count);
 }
 
 /* ---- the archive ---- */
@@ -101,7 +116,23 @@ static int find_owner(struct restoration *x, const struct timeline *t)
 	uint64_t id = timeline_member(t, t->periods[t->count - 1].end - 1)->id;
 
 	x->is_own = x->exists && id != 0 && id == x->note.store;
+	x->is_heir =
+		x->exists && restore_note_is_heir(&x->archive, x->note.store);
 	return 0;
+}
+
+static int note_latest(struct restoration *x, const struct timeline *t)
+{
+	struct point p;
+	int r = timeline_find(t, &x->archive,
+			      (struct moment){.kind = MOMENT_LATEST}, &p);
+
+	if (r != 0)
+		return r;
+	x->latest = (struct restore_note){.store = RESTORE_NOTE_LATEST,
+					  .command = x->note.command,
+					  .at = timeline_pin(&x->archive, &p)};
+	return restore_note_write(&x->archive, &x->latest);
 }
 
 static int pin(struct restoration *x, const struct timeline *t)
@@ -161,39 +192,60 @@ static uint64_t hash_command(const struct job *job)
 	       1;
 }
 
+/* After an ordinary backup, "the latest state" may be half restored, or the
+ * work of a week since. Any other moment is simply looked up again. */
+static int resume(struct restoration *x, const struct restore_note *earlier)
+{
+	char time[TIME_TEXT_MAX];
+
+	time_text(earlier->at.time_ms / 1000, time);
+	if (x->is_own && !x->has_latest)
+		return x->job->at_text != NULL
+			       ? 0
+			       : err_set(KV_EDATA,
+					 "a restore to the state of %s was "
+					 "interrupted, and a backup followed: "
+					 "complete it with "
+					 "--at " MOMENT_FILE_MARK "%" PRIu64
+					 ", or take that backup with --at now",
+					 time, earlier->at.value);
+	x->note = *earlier;
+	x->resumes = true;
+	err_set(0, "completing an interrupted restore to the state of %s",
+		time);
+	program_complain();
+	return 0;
+}
+
 static int begin(struct restoration *x)
 {
 	const struct kv_options *where = &x->job->where;
 	struct restore_note earlier;
-	char time[TIME_TEXT_MAX];
 	int r = open_is_new_store(where) ? 0 : examine_store(x, false);
 
 	x->note.command = hash_command(x->job);
-	x->resumes = r == 0 && x->exists &&
-		     restore_note_read(&x->archive, x->note.store, &earlier) &&
-		     earlier.command == x->note.command;
-	if (x->resumes) {
-		x->note = earlier;
-		err_set(0,
-			"completing an interrupted restore to the state of %s",
-			time_text(earlier.at.time_ms / 1000, time));
-		program_complain();
-	}
-	return r != 0 ? r : with_timeline(x, find_owner);
+	x->has_latest =
+		restore_note_read(&x->archive, RESTORE_NOTE_LATEST, &x->latest);
+	if (r == 0)
+		r = with_timeline(x, find_owner);
+	return r == 0 && x->exists &&
+			       restore_note_read(&x->archive, x->note.store,
+						 &earlier) &&
+			       earlier.command == x->note.command
+		       ? resume(x, &earlier)
+		       : r;
 }
 
-/* The latest state is chosen first, since the backup adds a later one. A store
- * in Ceph that was created again has the ID of the old one. */
+/* A store in Ceph that was created again has the ID of the old one. */
 static int save_present(struct restoration *x)
 {
 	struct err_saved why;
-	int r = 0;
+	int r = x->has_latest ? 0 : with_timeline(x, note_latest);
 
-	if (x->job->at.kind == MOMENT_LATEST &&
-	    (r = with_timeline(x, pin)) == 0)
-		r = write_note(x);
 	if (r != 0)
 		return r;
+	if (x->job->at.kind == MOMENT_LATEST && !x->resumes)
+		x->note.at = x->latest.at;
 	r = write_archive(x->job);
 	err_save(&why);
 	if (r == KV_EDATA && why.cause == CAUSE_OTHER_STORE) {
@@ -228,7 +280,8 @@ static int prepare(struct restoration *x)
 		r = with_timeline(x, dump);
 	if (r == 0 && !x->exists)
 		r = examine_store(x, true);
-	if (r == 0 && !x->is_own && !x->has_keys && x->job->prefix.len == 0)
+	if (r == 0 && !x->is_own &&
+	    (x->is_heir || (!x->has_keys && x->job->prefix.len == 0)))
 		x->note.heir_of =
 			x->archive.members[x->archive.count - 1].number;
 	return r != 0 ? r : write_note(x);
@@ -242,6 +295,8 @@ static int finish(struct restoration *x)
 		program_complain();
 		r = 0;
 	}
+	if (r == 0 && x->is_own && x->job->prefix.len == 0)
+		r = restore_note_remove(&x->archive, RESTORE_NOTE_LATEST);
 	if (r != 0 || !x->has_note)
 		return r;
 	x->note.command = 0;
@@ -267,17 +322,21 @@ int restore_archive(const struct job *job, struct out *out)
 	struct restoration x = {
 		.job = job, .archive = job_archive(job), .dump = -1};
 	int r = prepare(&x);
+	uint64_t count = 0;
 
 	if (r == 0 && x.note.undo[0] != '\0') {
 		buf_printf(&out->buf, "%s\n", x.note.undo);
 		r = out_flush(out);
 	}
-	if (r != 0)
-		r = withdraw(&x, r);
-	else if ((r = load(&x)) == KV_EUSAGE || r == KV_EPERM)
+	if (r != 0 || (r = load(&x, &count)) == KV_EUSAGE || r == KV_EPERM)
 		r = withdraw(&x, r);
 	if (r == 0)
 		r = finish(&x);
+	if (r == 0 && job->prefix.len != 0 && count == 0 && !x.has_prefix &&
+	    !x.resumes)
+		r = err_set(KV_ENOTFOUND,
+			    "neither the store nor that state has "
+			    "a key with the prefix");
 	if (x.dump >= 0)
 		close(x.dump);
 	archive_release(&x.archive);

@@ -215,7 +215,13 @@ static int write_locked(const struct job *job, struct archive *a)
 	if (job->action == PRUNE)
 		return prune_now(job);
 	follows = job->follow;
-	return job->prunes ? back_up_and_prune(job, a) : back_up(job, a);
+	if (follows)
+		r = restore_note_remove(a, RESTORE_NOTE_LATEST);
+	if (r == 0)
+		r = job->prunes ? back_up_and_prune(job, a) : back_up(job, a);
+	return r == 0 && job->action == BACK_UP
+		       ? restore_note_remove(a, RESTORE_NOTE_LATEST)
+		       : r;
 }
 
 int write_archive(const struct job *job)

@@ -112,9 +112,10 @@ static int fall_back(struct job *job)
 	char text[KEY_TEXT_MAX];
 
 	if (!job->old.found && !job->has_fallback)
-		return err_set(KV_ENOTFOUND,
-			       "there is no key '%s'; --default creates it",
-			       key_text(job->old.key, text));
+		return err_set(KV_ENOTFOUND, "there is no key '%s'%s",
+			       key_text(job->old.key, text),
+			       job->list == NULL ? "; --default creates it"
+						 : "");
 	if (!job->old.found)
 		job->old = (struct item){.key = job->old.key,
 					 .value = job->fallback};

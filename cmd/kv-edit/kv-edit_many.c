@@ -29,12 +29,6 @@ struct change edit_change(const struct item *old, struct slice value)
 	return c;
 }
 
-static int by_key(const void *a, const void *b)
-{
-	return slice_cmp(((const struct change *)a)->key,
-			 ((const struct change *)b)->key);
-}
-
 void many_begin(struct edit_many *m)
 {
 	struct change *keys = m->keys.changes;
@@ -42,7 +36,7 @@ void many_begin(struct edit_many *m)
 
 	if (m->keys.count == 0)
 		return;
-	qsort(keys, m->keys.count, sizeof(*keys), by_key);
+	qsort(keys, m->keys.count, sizeof(*keys), change_by_key);
 	for (size_t i = 1; i < m->keys.count; i++)
 		if (!slice_eq(keys[i].key, keys[n - 1].key))
 			keys[n++] = keys[i];
@@ -58,7 +52,7 @@ static int edit_one(struct edit_many *m, const struct item *old)
 {
 	char text[KEY_TEXT_MAX];
 	struct err_saved why;
-	struct slice value;
+	struct slice value = {0};
 	struct change c;
 	int r;
 
@@ -100,15 +94,8 @@ int many_prepare(struct edit_many *m)
 		req.nkeys = MIN(req.nkeys, m->keys.count - m->changes.count);
 		for (size_t i = 0; i < req.nkeys; i++)
 			keys[i] = m->keys.changes[m->changes.count + i].key;
-		r = client_ask_any_type(*m->db, &req, &reply);
-		if (r == KV_ETOOBIG && req.nkeys > 1) {
-			req.nkeys /= 2;
-			r = 0;
-			continue;
-		}
+		r = client_get_some(*m->db, &req, &reply);
 		arena_empty(&memory);
-		if (r == 0 && reply.nitems != req.nkeys)
-			r = err_set(KV_EPROTO, "invalid reply to mget");
 		if (r == 0 && !reply_clone(&page, &reply, &memory))
 			r = err_no_memory("the values");
 		for (size_t i = 0; r == 0 && i < req.nkeys; i++) {

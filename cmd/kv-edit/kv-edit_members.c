@@ -109,6 +109,7 @@ struct splicing {
 	const char *copied, *end; /* the text before `copied` is in `out` */
 	struct buf *out;
 	bool is_blocked; /* a scalar is where an object has to be */
+	bool has_index;	 /* a bare number is where an array is */
 };
 
 struct member_text {
@@ -228,6 +229,9 @@ static const char *edit_value(struct splicing *s, const char *at, size_t depth)
 		s->is_blocked |= s->edit->value.len != 0;
 		return json_skip_value(at, s->end, NULL);
 	}
+	s->has_index |=
+		s->edit->names[depth].quote == 0 &&
+		slice_strip(s->edit->names[depth].text, "0123456789").len == 0;
 	for (at = json_skip_space(at + 1, s->end); *at != ']';) {
 		at = json_skip_space(edit_value(s, at, depth), s->end);
 		at = json_skip_space(at + (*at == ','), s->end);
@@ -238,7 +242,7 @@ static const char *edit_value(struct splicing *s, const char *at, size_t depth)
 static int apply(const struct member_edit *e, struct slice value,
 		 struct buf *out)
 {
-	struct splicing s = {e, value.data, value.data + value.len, out, false};
+	struct splicing s = {e, value.data, value.data + value.len, .out = out};
 	const char *at = text_without_bom(value).data;
 	char text[KEY_TEXT_MAX];
 
@@ -246,6 +250,11 @@ static int apply(const struct member_edit *e, struct slice value,
 	while ((at = json_skip_space(at, s.end)) != s.end)
 		at = edit_value(&s, at, 0);
 	cut(&s, s.end, s.end);
+	if (s.has_index)
+		return err_set(KV_EDATA,
+			       "a path such as '%s' cannot index an array: use "
+			       "a filter, or quote the number if it is a name",
+			       key_text(e->written, text));
 	if (s.is_blocked)
 		return err_set(KV_EDATA,
 			       "the path '%s' leads through something that is "

@@ -173,9 +173,8 @@ static int take_status(void *context, const char *text)
 	return r;
 }
 
-static void add_options(struct options *o, struct job *job)
+static void add_queue_options(struct options *o, struct job *job)
 {
-	struct holder *h = &job->holder;
 	const struct option_row rows[] = {
 		{"lines", 0, NULL,
 		 "add: each line of standard input is a job; all or none",
@@ -205,8 +204,18 @@ static void add_options(struct options *o, struct job *job)
 		{"nested", 0, NULL,
 		 "every key that begins with PREFIX is a job, even one of "
 		 "another queue",
-		 .given = &h->queue.nested,
+		 .given = &job->holder.queue.nested,
 		 .commands = "add work list wait retry cancel"},
+		{0},
+	};
+
+	options_add(o, rows, job);
+}
+
+static void add_options(struct options *o, struct job *job)
+{
+	struct holder *h = &job->holder;
+	const struct option_row rows[] = {
 		{.help = "\nwork (wait has -n and -w):"},
 		{"arg", 0, NULL,
 		 "pass the job as the last ARGUMENT, or for {}; {.} has no "
@@ -260,6 +269,7 @@ static void add_options(struct options *o, struct job *job)
 	const struct option_row gap[] = {
 		{.help = "                         (dead:PREFIX)\n"}, {0}};
 
+	add_queue_options(o, job);
 	options_add(o, rows, job);
 	holder_add_options(o, h, true);
 	options_add(o, gap, job);

@@ -43,9 +43,9 @@ static size_t find(const struct all_members *all, struct slice name,
 {
 	uint64_t hash;
 
-	for (size_t i = from; i < all->n; i++)
-		if (slice_eq(all->names[i], name))
-			return i;
+	for (size_t i = from; i < from + all->n; i++)
+		if (slice_eq(all->names[i % all->n], name))
+			return i % all->n;
 	hash = path_extend(PATH_ROOT, name, true);
 	for (size_t i = 0; i < all->n; i++)
 		if (path_extend(PATH_ROOT, all->names[i], true) == hash)
@@ -65,7 +65,7 @@ static int insert(struct all_members *all, size_t at, struct slice name)
 			       "the values have over %u different members: "
 			       "name the columns",
 			       COLUMNS_MAX);
-	if (copy == NULL)
+	if (copy == NULL || all->names == NULL)
 		return err_no_memory("the columns");
 	memmove(all->names + at + 1, all->names + at,
 		(all->n++ - at) * sizeof(name));

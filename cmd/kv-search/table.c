@@ -73,7 +73,8 @@ int table_expand_star(struct table *t)
 		     j++)
 			r = add_column(t,
 				       (struct table_column){
-					       .path = {t->all.names[j], '"'},
+					       .path = {.text = t->all.names[j],
+							.quote = '"'},
 					       .seen = true});
 	}
 	free(given);

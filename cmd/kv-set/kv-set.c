@@ -597,7 +597,6 @@ static int set_bulk(const struct job *job, struct out *out)
 	/* An empty prefix needs it, which must not turn the checks off. */
 	o.input.force =
 		job->force && (job->replace == NULL || job->replace[0] != '\0');
-	o.input.store = &job->where;
 	o.input.has_ttl = job->write.ttl_ms != 0;
 	o.input.redis_keys = &keys;
 	o.input.timeout_ms = open_timeout_ms(&job->where);

@@ -12,10 +12,13 @@
 #include "backup/archive.h"
 #include "backup/moment.h"
 
+/* A note for this ID has in `at` the state of the last ordinary backup, from
+ * when a restore first adds a backup of its own. */
+#define RESTORE_NOTE_LATEST UINT64_MAX
+
 struct restore_note {
-	uint64_t store; /* its ID */
-	uint64_t
-		command; /* a hash of the options; 0: the restore is complete */
+	uint64_t store;	  /* its ID */
+	uint64_t command; /* a hash of the options; 0: it is complete */
 	struct moment at; /* from timeline_pin() */
 	uint64_t heir_of; /* the archive's last file; 0: it may not continue */
 	char undo[TIME_TEXT_MAX]; /* see timeline_name_latest(); or empty */

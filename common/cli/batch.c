@@ -118,3 +118,9 @@ int batch_add(struct batch *b, const struct change *change)
 	block->used += len;
 	return 0;
 }
+
+int change_by_key(const void *a, const void *b)
+{
+	return slice_cmp(((const struct change *)a)->key,
+			 ((const struct change *)b)->key);
+}

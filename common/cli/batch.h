@@ -31,4 +31,7 @@ void batch_clear(struct batch *b);
 /* Copies the change, its bytes included. 0 or KV_ENOMEM. */
 int batch_add(struct batch *b, const struct change *change);
 
+/* For qsort(3) and bsearch(3) on changes. */
+int change_by_key(const void *a, const void *b);
+
 #endif

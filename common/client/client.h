@@ -22,6 +22,10 @@ int client_ask(kv *db, const struct request *req, struct reply *reply);
 /* The same for a get, mget or scan that may meet collections. */
 int client_ask_any_type(kv *db, struct request *req, struct reply *reply);
 
+/* An mget of any types. It lowers req->nkeys until the reply is not too large.
+ */
+int client_get_some(kv *db, struct request *req, struct reply *reply);
+
 /* *has becomes false for a masterless cluster. Errors as client_ask(). */
 int client_has_queues(kv *db, bool *has);
 

@@ -56,6 +56,18 @@ int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
 	return client_ask(db, req, reply);
 }
 
+int client_get_some(kv *db, struct request *req, struct reply *reply)
+{
+	int r;
+
+	while ((r = client_ask_any_type(db, req, reply)) == KV_ETOOBIG &&
+	       req->nkeys > 1)
+		req->nkeys /= 2;
+	return r == 0 && reply->nitems != req->nkeys
+		       ? err_set(KV_EPROTO, "invalid reply to mget")
+		       : r;
+}
+
 int client_get_string(kv *db, struct slice key, struct arena *memory,
 		      struct item *item)
 {

@@ -64,7 +64,7 @@ static bool read_item(void *arg, struct slice key)
 	else if (item->damaged)
 		t->failed = err_set(KV_EDAMAGED, "the value of '%s' is damaged",
 				    key_text(key, text));
-	if (t->failed != 0)
+	if (name == NULL || t->failed != 0)
 		return false;
 	if (x->to.len != 0)
 		memcpy(name, x->to.data, x->to.len);

@@ -227,6 +227,10 @@ int where_parse_assignment(struct slice text, struct where *out)
 	out->op = WHERE_EQ;
 	if (wrong == NULL && !accept(&rest, "="))
 		wrong = "expected PATH=VALUE";
+	if (wrong == NULL && out->path.quote == 0 && out->path.text.len != 0 &&
+	    byte_is_among(out->path.text.data[out->path.text.len - 1], "+-*/"))
+		wrong = "there is no arithmetic: use a filter, or quote the "
+			"name";
 	if (wrong == NULL && !take_word(&rest, "", &out->operand))
 		wrong = "a quote is not closed";
 	if (wrong == NULL && rest.len != 0)
@@ -382,6 +386,12 @@ int where_parse_groups(struct slice text, struct where_list *list)
 int where_parse_summaries(struct slice text, struct where_list *list)
 {
 	return parse_list(text, true, list);
+}
+
+bool where_is_date_part(struct where_word path)
+{
+	return path.quote == 0 &&
+	       take_function(&path.text, WHERE_YEAR, WHERE_DAY) != WHERE_PLAIN;
 }
 
 bool where_was_meant(struct slice query)

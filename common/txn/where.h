@@ -105,4 +105,7 @@ bool where_quotes_a_name(struct slice path);
 /* Whether a full-text query is rather a comparison or a negative number. */
 bool where_was_meant(struct slice query);
 
+/* Whether it is written like year(PATH), which only a group may be. */
+bool where_is_date_part(struct where_word path);
+
 #endif

@@ -127,7 +127,9 @@ static int check_record(struct load *l, const struct change *c)
 			"conditions cannot be combined with --chunk");
 	if (c->condition != KV_ALWAYS && !l->options->check_only)
 		buf_append(&l->lines, (char *)&number, sizeof(number));
-	r = prefix != NULL ? replace_check_key(prefix, c->key) : 0;
+	r = prefix != NULL && !l->options->is_literal
+		    ? replace_check_key(prefix, c->key)
+		    : 0;
 	return r != 0 ? reader_blame(l->reader, number, r, err_text()) : 0;
 }
 
@@ -279,7 +281,7 @@ static int open_store(struct load *l)
 
 	if (r == 0 && l->options->fenced)
 		r = client_fence(l->db);
-	if (r == 0 && l->options->replace != NULL)
+	if (r == 0 && l->options->replace != NULL && !l->options->is_literal)
 		r = replace_check_store(l->options->replace, l->db);
 	if (r != 0 || !is_dump(l))
 		return r;

@@ -15,6 +15,7 @@ struct bulk_options {
 	uint64_t ttl_ms;     /* for records that bring none; 0: for ever */
 	const char *replace; /* prefix of what they replace; NULL: nothing */
 	bool force;	     /* a dump for `replace` may be empty */
+	bool is_literal; /* `replace` is a prefix even if it is a bare name */
 	bool debug_unreliable;
 	bool per_tag;	 /* see request.per_tag */
 	bool fenced;	 /* see client_fence() */

@@ -4,8 +4,7 @@
 #include "cli/load/folder.h"
 
 #include "base/input.h"
-#include "client/client.h"
-#include "client/open.h"
+#include "txn/request.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,36 +20,23 @@ struct folder_walk {
 	char *roots[2];
 	size_t root_len; /* with its slash */
 	struct buf value;
-	char store[PATH_MAX]; /* its directory; or empty */
 	char name[KEY_TEXT_MAX + 2];
 };
 
-/* A server names its directory. If that fails, so will the write. */
-static void find_store(struct folder_walk *w, const struct kv_options *where)
+static bool has_file(const FTSENT *dir, const char *name)
 {
-	const char *dir = open_named_dir(where);
-	struct reply info = {0};
-	kv *db = NULL;
+	char path[PATH_MAX];
 
-	if (dir != NULL)
-		snprintf(w->store, sizeof(w->store), "%s", dir);
-	else if (kv_open(&db, where) == 0 &&
-		 client_ask(db, &(struct request){.op = OP_INFO}, &info) == 0)
-		for (size_t i = 0; i < info.ninfo; i++)
-			if (strcmp(info.info[i].name, "dir") == 0)
-				snprintf(w->store, sizeof(w->store), "%.*s",
-					 (int)info.info[i].text.len,
-					 info.info[i].text.data);
-	kv_close(db);
+	snprintf(path, sizeof(path), "%s/%s", dir->fts_path, name);
+	return access(path, F_OK) == 0;
 }
 
-/* It is looked up each time, because the first chunk may create it. */
-static bool is_store(const struct folder_walk *w, const struct stat *dir)
+/* A store is known by its files, since a server's may be here under any name.
+ * The directory of a local cluster also has its secret. */
+static bool is_store(const FTSENT *dir)
 {
-	struct stat store;
-
-	return stat(w->store, &store) == 0 && store.st_dev == dir->st_dev &&
-	       store.st_ino == dir->st_ino;
+	return has_file(dir, "kv.format") ||
+	       (has_file(dir, "secret") && has_file(dir, "n1/kv.format"));
 }
 
 static int by_name(const FTSENT **a, const FTSENT **b)
@@ -71,10 +57,8 @@ static int begin(struct source *s, struct folder_walk *w)
 		w->tree = fts_open(w->roots,
 				   FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR,
 				   by_name);
-	if (w->tree == NULL)
-		return err_sys(errno, "cannot read %s", s->in.name);
-	find_store(w, s->options->store);
-	return 0;
+	return w->tree != NULL ? 0
+			       : err_sys(errno, "cannot read %s", s->in.name);
 }
 
 static const char *name_of(struct folder_walk *w, const FTSENT *e)
@@ -134,11 +118,13 @@ static int next_file(struct source *s, void *state, struct change *out)
 		    e->fts_info == FTS_NS)
 			return err_sys(e->fts_errno, "cannot read %s",
 				       name_of(w, e));
-		if (e->fts_info != FTS_D || !is_store(w, e->fts_statp))
+		if (e->fts_info != FTS_D || !is_store(e))
 			continue;
 		if (e->fts_level == FTS_ROOTLEVEL)
-			return err_set(KV_EUSAGE, "%s is the store itself",
-				       name_of(w, e));
+			return err_set(
+				KV_EUSAGE,
+				"%s is a store: copy it with kv-get --dump",
+				name_of(w, e));
 		fts_set(w->tree, e, FTS_SKIP);
 	}
 	return errno != 0 ? err_sys(errno, "cannot read '%s'", w->roots[0]) : 0;

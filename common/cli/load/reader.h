@@ -51,10 +51,9 @@ struct reader_options {
 	char delimiter;	      /* of CSV or `flattens`; or 0 */
 	bool unquoted;	      /* quotes in CSV are ordinary characters */
 	bool flattens;	      /* members of nested objects become keys */
-	const char *folder;   /* the directory for INPUT_FOLDER, */
-	const struct kv_options *store; /* and the store that is left out */
-	const char *redis;		/* the address for INPUT_REDIS */
-	unsigned timeout_ms;		/* of that server */
+	const char *folder;   /* the directory for INPUT_FOLDER */
+	const char *redis;    /* the address for INPUT_REDIS */
+	unsigned timeout_ms;  /* of that server */
 	uint64_t *redis_keys; /* reader_result() stores their number there */
 	bool has_database;    /* keys go to that one instead of their own */
 	unsigned database;

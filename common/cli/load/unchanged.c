@@ -25,12 +25,6 @@ struct reduction {
 	struct batch deletions;
 };
 
-static int by_key(const void *a, const void *b)
-{
-	return slice_cmp(((const struct change *)a)->key,
-			 ((const struct change *)b)->key);
-}
-
 static bool is_unchanged(const struct change *c, const struct item *old)
 {
 	return old->found && !old->damaged && !old->part &&
@@ -55,15 +49,9 @@ static int compare_all(struct reduction *x)
 		req.nkeys = MIN(req.nkeys, (size_t)(end - c));
 		for (size_t i = 0; i < req.nkeys; i++)
 			keys[i] = c[i].key;
-		r = client_ask_any_type(x->db, &req, &reply);
-		if (r == KV_ETOOBIG && req.nkeys > 1) {
-			req.nkeys /= 2;
-			continue;
-		}
-		if (r != 0 || reply.nitems != req.nkeys)
-			return r != 0 ? r
-				      : err_set(KV_EPROTO,
-						"invalid reply to mget");
+		r = client_get_some(x->db, &req, &reply);
+		if (r != 0)
+			return r;
 		for (size_t i = 0; i < req.nkeys; i++, c++) {
 			const struct change check = {
 				.key = c->key,
@@ -87,7 +75,7 @@ static int delete_if_other(void *arg, const struct item *item)
 	const struct change c = {.key = item->key, .kind = CHANGE_DELETE};
 
 	return bsearch(&c, x->whole->changes, x->whole->nchanges, sizeof(c),
-		       by_key) != NULL
+		       change_by_key) != NULL
 		       ? 0
 		       : batch_add(&x->deletions, &c);
 }
@@ -127,7 +115,8 @@ int unchanged_write(kv *db, const struct request *req, bool is_atomic)
 			? client_has_queues(db, &x.has_conditions)
 			: 0;
 
-	qsort(req->changes, req->nchanges, sizeof(*req->changes), by_key);
+	qsort(req->changes, req->nchanges, sizeof(*req->changes),
+	      change_by_key);
 	if (r == 0)
 		r = write_reduced(&x);
 	buf_release(&x.changes);

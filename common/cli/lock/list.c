@@ -322,14 +322,8 @@ static int print_with_values(struct job_listing *l, const struct item *items,
 		req.nkeys = MIN(req.nkeys, n);
 		for (size_t i = 0; i < req.nkeys; i++)
 			keys[i] = items[i].key;
-		r = client_ask_any_type(l->db, &req, &reply);
-		if (r == KV_ETOOBIG && req.nkeys > 1) {
-			req.nkeys /= 2;
-			r = 0;
-			continue;
-		}
-		for (size_t i = 0; r == 0 && i < MIN(reply.nitems, req.nkeys);
-		     i++) {
+		r = client_get_some(l->db, &req, &reply);
+		for (size_t i = 0; r == 0 && i < req.nkeys; i++) {
 			const struct item *value = &reply.items[i];
 
 			if (value->found && !value->part && !value->typed)

@@ -316,6 +316,27 @@ static void write_common(struct buf *out, const struct request *req)
 		LITERAL(out, LAST_MEMBER);
 }
 
+static void write_rename(struct buf *out, const struct request *req)
+{
+	write_member(out, req->has_range ? "prefix" : "key",
+		     req->changes[0].key);
+	write_member(out, "to", req->changes[1].key);
+	if (req->changes[1].condition == KV_ALWAYS)
+		LITERAL(out, ",\"replace\":true");
+}
+
+static void write_set(struct buf *out, const struct request *req,
+		      uint64_t now_ms)
+{
+	const struct change *c = req->changes;
+
+	write_member(out, "key", c->key);
+	if (req->op == OP_SET || req->op == OP_APPEND)
+		json_write_value(out, c->value, c->vector);
+	write_ttl_member(out, c, now_ms);
+	write_condition(out, c);
+}
+
 void json_request_write(struct buf *out, const struct request *req,
 			uint64_t now_ms)
 {
@@ -333,17 +354,9 @@ void json_request_write(struct buf *out, const struct request *req,
 		buf_printf(out, ",\"by\":\"%" PRId64 "\"", req->by);
 		/* fallthrough */
 	case OP_TOUCH:
-		write_member(out, "key", req->changes[0].key);
-		write_ttl_member(out, &req->changes[0], now_ms);
-		write_condition(out, &req->changes[0]);
-		break;
 	case OP_SET:
 	case OP_APPEND:
-		write_member(out, "key", req->changes[0].key);
-		json_write_value(out, req->changes[0].value,
-				 req->changes[0].vector);
-		write_ttl_member(out, &req->changes[0], now_ms);
-		write_condition(out, &req->changes[0]);
+		write_set(out, req, now_ms);
 		break;
 	case OP_PUSH:
 		(request_restores_jobs(req) ? write_items
@@ -353,11 +366,7 @@ void json_request_write(struct buf *out, const struct request *req,
 		write_delete(out, req);
 		break;
 	case OP_RENAME:
-		write_member(out, req->has_range ? "prefix" : "key",
-			     req->changes[0].key);
-		write_member(out, "to", req->changes[1].key);
-		if (req->changes[1].condition == KV_ALWAYS)
-			LITERAL(out, ",\"replace\":true");
+		write_rename(out, req);
 		break;
 	case OP_BULK_SET:
 		write_items(out, req, now_ms);

@@ -167,6 +167,13 @@ static int refuse(const struct scope *s, struct where_word name, size_t within)
 
 int names_check(const struct scope *s, struct where_word name)
 {
+	char shown[KEY_TEXT_MAX];
+
+	if (where_is_date_part(name))
+		return err_set(KV_EDATA,
+			       "no value has the member '%s': a condition "
+			       "takes a period, as in day=2026-03",
+			       key_text(name.text, shown));
 	return name.quote != 0 ? 0 : refuse(s, name, TYPO);
 }
 

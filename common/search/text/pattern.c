@@ -7,6 +7,7 @@
  */
 #include "search/text/pattern.h"
 
+#include <sys/param.h>
 #include <utf8proc.h>
 #include <wctype.h>
 
@@ -62,10 +63,12 @@ static wint_t representative(int32_t c)
 /* As in [:alpha:]. False: the set does not go on with a class. */
 static bool take_class(struct slice *set, int32_t c, bool *has)
 {
-	const char *end = slice_has_prefix(*set, slice_str("[:"))
-				  ? memmem(set->data + 2, set->len - 2, ":]", 2)
-				  : NULL;
 	char name[sizeof("xdigit")] = "";
+	const char *end =
+		slice_has_prefix(*set, slice_str("[:"))
+			? memmem(set->data + 2,
+				 MIN(set->len - 2, sizeof(name) + 1), ":]", 2)
+			: NULL;
 	size_t len = end != NULL ? (size_t)(end - set->data) - 2 : sizeof(name);
 
 	if (len >= sizeof(name))

@@ -345,8 +345,30 @@ static void miss(struct store_feed *f, const struct store *s, bool may_come)
 		f->phase = AWAITS;
 }
 
+/* An empty record takes a version, but is no position. True: the segment has no
+ * other records up to the one that is sought. */
+static bool begins_empty(struct store_feed *f, const struct store *s,
+			 const struct segment *seg, struct window *w)
+{
+	struct record rec = {0};
+	int r = 0;
+
+	stand_at(f, seg->header.number, SEGMENT_RECORDS_AT);
+	w->seg = seg;
+	w->end = seg->durable;
+	if (!commit_is_local(s) || seg->released || w->end <= f->offset ||
+	    f->at.version > end_version(s) || read_window(s, f, w) != 0)
+		return false;
+	while ((r = next_header(f, w, &rec)) == 1 && !is_position(s, seg, &rec))
+		w->used += RECORD_HEADER + (size_t)rec.length;
+	w->used = 0;
+	return r == 1 ? rec.version > f->at.version
+		      : r == 0 && rec.version == f->at.version;
+}
+
 /* A position without a record is where a segment begins, or will begin. */
-static void seek_start(struct store_feed *f, const struct store *s)
+static void seek_start(struct store_feed *f, const struct store *s,
+		       struct window *w)
 {
 	const struct segment *seg = chain_find(s, f->at.version);
 
@@ -357,6 +379,8 @@ static void seek_start(struct store_feed *f, const struct store *s)
 		   (seg == NULL || segment_full(seg))) {
 		if (seg != NULL)
 			stand_at(f, seg->header.number, seg->durable);
+		f->phase = TAILS;
+	} else if (seg != NULL && begins_empty(f, s, seg, w)) {
 		f->phase = TAILS;
 	} else {
 		miss(f, s, false);
@@ -406,7 +430,7 @@ static int seek(struct store_feed *f, const struct store *s, struct window *w)
 		return 0;
 	}
 	if (f->at.stamp == 0 || f->at.version == 0) {
-		seek_start(f, s);
+		seek_start(f, s, w);
 		return 0;
 	}
 	w->seg = chain_find(s, f->at.version - 1);

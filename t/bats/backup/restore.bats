@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # kv-backup --restore.
+# shellcheck disable=SC2154 # the helpers set variables
 
 setup() {
 	load ../support/helper
@@ -141,20 +142,93 @@ check_heir() {
 	flip archive/000000000001.base 20
 	run -65 kv-backup --restore archive
 	contents | cmp - bad
-	[ ! -e new ] && [ ! -e absent ]
-	run ! compgen -G 'archive/restore.*'
+	[ ! -e new ]
+	[ ! -e absent ]
 }
 
-@test "an interrupted restore is completed, with the state that it chose" {
+@test "a restore's own backups do not become the next one's default" {
 	fill
 	spoil
-	# It is killed when it prints the position, after the backup.
+	run -65 kv-backup --restore --at 999 archive
+	TMPDIR=absent run -74 kv-backup --restore archive
+	run -1 kv-backup --restore -p typo: archive
+	kv-backup --restore -p a archive
+	kv-backup --restore -p b: archive
+	contents | cmp - good
+	kv-set c 1
+	kv-backup archive
+	kv-del c
+	kv-backup --restore archive
+	assert_equal "$(kv-get c)" 1
+	kv-backup --restore --at "$first" archive
+	spoil
+	kv-backup --restore archive
+	contents | cmp - good
+}
+
+@test "a new store that is restored again still continues the archive" {
+	fill
+	spoil
+	kv-backup archive
+	kv-backup --restore -d new archive
+	kv-backup --restore -d new -f --at "$first" archive
+	contents -d new | cmp - good
+	kv-backup -d new archive
+}
+
+is_tidied() { [ "$(du -sk "$store" | cut -f 1)" -lt 3000 ]; }
+
+@test "backups of a server that has compacted while idle leave no gap" {
+	on_server
+	for _ in 1 2 3; do
+		head -c 3000000 /dev/urandom | kv-set big -
+	done
+	kv-set big x
+	eventually is_tidied
+	for archive in idle written restarted; do
+		kv-backup "$archive"
+	done
+	kv-backup idle
+	kv-set a 1
+	kv-backup written
+	stop_server
+	start_server
+	kv-set a 2
+	for archive in idle written restarted; do
+		kv-backup "$archive"
+		assert_equal "$(kv-backup --list "$archive" | cut -f 1)" range
+		assert_equal "$(kv-backup --log a "$archive" | cut -f 4 | tail -n 2)" $'1\n2'
+	done
+}
+
+# It is killed when it prints the position, after the backup.
+interrupt_restore() {
 	run -141 python3 -c 'import os, signal
 r, w = os.pipe()
 os.close(r)
 os.dup2(w, 1)
 signal.signal(signal.SIGPIPE, signal.SIG_DFL)
 os.execvp("kv-backup", ["kv-backup", "--restore", "archive"])'
+}
+
+@test "after an interrupted restore and a backup, the user chooses the state" {
+	fill
+	spoil
+	interrupt_restore
+	kv-backup archive
+	run -65 kv-backup --restore archive
+	assert_output --partial '--at file:1'
+	kv-del a:ttl
+	kv-backup --restore --at now archive
+	contents | cmp - bad
+	kv-backup --restore --at file:1 archive
+	contents | cmp - good
+}
+
+@test "an interrupted restore is completed, with the state that it chose" {
+	fill
+	spoil
+	interrupt_restore
 	contents | cmp - bad
 	kv-del a:ttl
 	undo=$(kv-backup --restore archive)

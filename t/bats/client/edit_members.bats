@@ -41,6 +41,9 @@ edits() {
 	edits '{"a.b":1}' '{"a.b":2}' --set a.b=2
 	edits '{}' '{"a.b":2}' --set '"a.b"=2'
 	edits '{"l":[{"n":1},{}]}' '{"l":[{"n":2},{"n":2}]}' --set l.n=2
+	run -65 kv-edit --set l.0.n=3 k
+	run -65 kv-edit --unset l.0 k
+	edits '{"y":{"2026":1}}' '{"y":{"2026":2}}' --set y.2026=2
 	edits '{"\u0061":1}' '{"\u0061":2}' --set a=2
 }
 
@@ -106,7 +109,7 @@ check_many() {
 
 @test "mistakes are refused" {
 	kv-set k '{}'
-	for arguments in '--set a k' '--set a>1 k' '--set =1 k' '--set a=1 k cat' \
+	for arguments in '--set a k' '--set a>1 k' '--set =1 k' '--set n+=1 k' '--set a=1 k cat' \
 		'--keys-from - --set a=1 k' '--keys-from -' '--dry-run k' '-0 --set a=1 k'; do
 		# shellcheck disable=SC2086 # words
 		run -2 kv-edit $arguments </dev/null

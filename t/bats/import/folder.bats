@@ -89,8 +89,11 @@ check_folder() {
 	assert_equal "$(kv-get -k -p '')" file
 	run -2 kv-set --bulk s
 	kv-serve -b --port none 2>/dev/null
-	KV_DIR='' kv-set -a unix:s/kv.sock --bulk .
-	assert_equal "$(kv-get -k -p '')" file
+	mkdir -p below/s cluster/n1
+	touch below/s/mine cluster/secret cluster/n1/kv.format
+	(cd below && kv-set -a unix:../s/kv.sock --bulk .)
+	kv-set -a unix:s/kv.sock --bulk .
+	assert_equal "$(kv-get -k -p '')" $'below/s/mine\nfile\ns/mine'
 }
 
 @test "an oversized or unreadable file is named, and nothing is stored" {

@@ -77,10 +77,18 @@ check_summaries() {
 	orders
 	kv-set odd '{"total":"1,200.00","day":"31/01/2026"}'
 	for option in --avg=total --min=total --max=day --count-by='month(day)' \
-		--min=totl --count-by=city,stauts --count-by='year(city)'; do
+		--min=totl --count-by=city,stauts --count-by='year(city)' \
+		--where='year(day)=2026'; do
 		run -65 --separate-stderr kv-search "$option"
 		assert_output ''
 	done
+}
+
+@test "a doubtful extreme is refused when another thread reads it" {
+	seq 100000 | awk '{ printf "k%06d\t{\"n\":%s,\"pad\":\"%0150d\"}\n", $1,
+		$1 == 99990 ? "\"1,200.00\"" : $1, 0 }' | kv-set --bulk
+	run -65 kv-search --max n
+	assert_output --partial k099990
 }
 
 @test "extremes are by value, and a date belongs to the day that it is written with" {
