@@ -55,7 +55,7 @@ assert_tree_is_clean() {
 }
 
 @test "the examples of the README print what it says" {
-	{ readme 'On Debian' Programs; readme Import Clusters; } >tour
+	{ readme '    \$ export PATH' 'The same'; readme Keys Clusters; } >tour
 	typed <tour >commands
 	[ "$(wc -l <commands)" -gt 10 ]
 	grep -v -e '^[$ ]' -e '^kv-serve: ' tour >promised
