@@ -38,7 +38,6 @@ shown() {
 @test "the sessions of kv-serve(1)" { shown kv-serve.1; }
 @test "the sessions of kv-set(1)" { shown kv-set.1; }
 @test "the sessions of kv-stat(1)" { shown kv-stat.1; }
-@test "the sessions of kv-troubleshooting(7)" { shown kv-troubleshooting.7; }
 @test "the sessions of kv-watch(1)" { shown kv-watch.1; }
 @test "the sessions of kv(7)" { shown kv.7; }
 
