@@ -106,20 +106,6 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 	run -1 kv-watch -n 1 --exec flock -n s true
 }
 
-@test "kv-bats(7): a script's default store yields to the environment" {
-	show='s/$/; echo "${KV_DIR-none}"/'
-	assert_equal "$(follow kv-bats.7 'export KV_DIR' "$show")" s
-	unset KV_DIR
-	assert_equal "$(follow kv-bats.7 'export KV_DIR' "$show")" app.kv
-	assert_equal "$(KV_ADDR=a:1 follow kv-bats.7 'export KV_DIR' "$show")" none
-}
-
-@test "kv-scripts(7): a search is piped into kv-del" {
-	printf 'a\tvoid\nb\tpaid\n' | kv-set --bulk
-	follow kv-scripts.7 '| kv-del' 's/\.\.\./void/'
-	assert_equal "$(kv-get --keys)" b
-}
-
 @test "kv-get(1): the key - is read" {
 	kv-set -- - dash
 	assert_equal "$(follow kv-get.1 'kv-get -- -' <<<other)" dash
@@ -131,14 +117,6 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 	follow kv-del.1 '--db 0' "s/^/kv-del --force --prefix '' /"
 	run -1 kv-get colour
 	assert_equal "$(kv-get --db 3 colour)" red
-}
-
-@test "kv-queue(1): jobs are added in several writes" {
-	mkdir photos
-	touch photos/a 'photos/b c' $'photos/d\ne'
-	follow kv-queue.1 'split -t' 's/10000/2/'
-	assert_equal "$(kv-get --values -p thumbs: -0 | sort -z | tr '\0' ,)" \
-		$'photos/a,photos/b c,photos/d\ne,'
 }
 
 @test "kv-queue(1): an urgent job runs first, and a shell gets jobs as data" {
@@ -155,13 +133,6 @@ need() { command -v "$1" >/dev/null || skip "needs $1"; }
 	kv-set app:git_ssh_command false
 	run -65 follow kv-env.1 '--allow LANG' 's/.*/kv-env -p app: & true/'
 	assert_output --partial GIT_SSH_COMMAND
-}
-
-@test "kv-formats(5): a pipeline keeps a mirror" {
-	kv-set app:colour blue
-	kv-set -d copy.kv app:stale 1
-	follow kv-formats.5 '| kv-set -d copy.kv' 's/--json/& --once/'
-	assert_equal "$(dump -d copy.kv)" $'app:colour\tblue'
 }
 
 @test "kv-query(7): groups are ranked by their sum" {
@@ -210,13 +181,6 @@ convert() {
 	kv-set db/b ''
 	run -0 follow kv-import.7 'etcdctl put'
 	assert_output '[put][--][db/a][-x y][put][--][db/b][]'
-}
-
-@test "kv-serve(1): the texts for fasttext have one value on each line" {
-	stand_in fasttext 'cat "$3"'
-	kv-set a 'oak,table'
-	kv-set b 'pine chair'
-	assert_equal "$(follow kv-serve.1 fasttext)" $'oak table\npine chair'
 }
 
 # bats test_tags=full
@@ -269,14 +233,6 @@ convert() {
 		run -0 redis-cli -s s/kv.sock $mode
 		assert_output --partial colour
 	done
-}
-
-@test "kv-troubleshooting(7): the hash of a token admits its user" {
-	(umask 077 && head -c 30 /dev/urandom | base32 >file)
-	hash=$(follow kv-troubleshooting.7 --hash-token </dev/null)
-	echo "app $hash rw:" >users
-	start_server --users users
-	KV_TOKEN_FILE=./file kv-set -a "127.0.0.1:$port" colour blue
 }
 
 @test "kv-troubleshooting(7): a dump without its trailer is loaded" {

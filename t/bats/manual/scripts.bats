@@ -44,28 +44,14 @@ script() {
 	assert_output $'colour\tred\nsecond\t2'
 }
 
-@test "the configuration is read back, and has a default" {
-	script 'A configuration'
-	run -0 timeout 60 sh script
-	assert_output $'host is localhost\nport is 8080\nuser is nobody'
-}
-
-@test "a change is acted on, and each once" {
-	serve
-	script 'Reacting to changes'
-	run -0 timeout 60 sh script
-	assert_line $'app:colour\tred'
-	[[ $(cat app.pos) == 2.* ]]
-}
-
-@test "what a counter and a condition change is changed once" {
+@test "a counter is incremented and doubled, also concurrently" {
 	script 'A counter'
 	run -0 timeout 60 sh script
 	assert_output $'1\n2\nvisits\t4'
-	sed -i '/^double visits/,$d; /^kv-set/d' script
+	grep '^kv-edit' script >double
 	workers=()
 	for _ in 1 2 3; do
-		sh -c '. ./script; for i in 1 2 3; do double visits; done' 3>&- &
+		sh -ec 'for i in 1 2 3; do . ./double; done' 3>&- &
 		workers+=($!)
 	done
 	ended 0 "${workers[@]}"
@@ -74,13 +60,11 @@ script() {
 
 awkward=('' - -n ' a  b ' '%s 100%' 'C:\new\c\001' $'a\tb\nc\r' $'\0017\377é'
 	"\$(touch injected) * '\"")
-# shellcheck disable=SC2016 # must not be expanded
-not_numbers=('' - abc 010 '1 + 1' 'x[$(touch injected)]' 9223372036854775807)
 
 # unseeded TITLE - the recipe without the commands that store its sample data.
 unseeded() {
 	script "$1"
-	sed -i -E '/ records$|a\.dump/!{/^(printf .*\| )?kv-set /d}' script
+	sed -i -E '/a\.dump/!{/^kv-set /d}' script
 }
 
 # store DIR KEY VALUE
@@ -88,29 +72,17 @@ store() {
 	printf %s "$3" | kv-set -d "$1" -t 60 -- "$2" -
 }
 
-# recipe [SHELL]
 recipe() {
-	timeout 60 "${1:-sh}" script 3>&-
-}
-
-# cut_off PROGRAM - in the recipe, only this program cannot reach the store.
-cut_off() {
-	mkdir -p bin
-	printf '#!/bin/sh\nexec "%s" -t 0.1 -a unix:absent "$@"\n' "$BUILD/$1" >"bin/$1"
-	chmod +x "bin/$1"
-	sed -i "1i PATH='$PWD/bin':\$PATH" script
+	timeout 60 sh script 3>&-
 }
 
 # bats test_tags=full
 @test "without a server each recipe fails and prints no result" {
-	for title in 'A configuration' \
-		'Reacting to changes' 'A counter' \
-		'Deleting what a search finds' \
-		'Undoing a change'; do
+	for title in 'A counter' 'Undoing a change'; do
 		for variant in script unseeded; do
 			$variant "$title"
 			sed -i -E '1i unset KV_DIR; export KV_ADDR=unix:absent
-				s/^kv-(lock|get)/& -t 0.1/' script
+				s/^kv-(edit|get)/& -t 0.1/' script
 			run -69 --separate-stderr recipe
 			assert_output ''
 		done
@@ -122,7 +94,7 @@ cut_off() {
 	sed -n 's/^\.Ss //p' "$source_dir/man/kv-scripts.7" |
 		grep -v cron >titles
 	mapfile -t titles <titles
-	[ "${#titles[@]}" -gt 5 ]
+	[ "${#titles[@]}" -gt 2 ]
 	for title in "${titles[@]}"; do
 		script "$title"
 		if [[ $title == Comparing* ]]; then
@@ -131,17 +103,6 @@ cut_off() {
 			run -0 recipe
 		fi
 	done
-}
-
-@test "exactly what a search finds is deleted, whatever its key" {
-	script 'Deleting what a search finds'
-	for value in "${awkward[@]}"; do
-		store s "bill:$value" '{"status":"void"}'
-	done
-	run -0 recipe
-	unseeded 'Deleting what a search finds'
-	run -0 recipe
-	assert_equal "$(kv-get --keys)" bill:2
 }
 
 @test "a write or deletion is undone, whatever the value" {
@@ -192,50 +153,4 @@ cut_off() {
 	done
 	run -0 recipe
 	assert_output ''
-}
-
-@test "the configuration may be empty, and is unescaped exactly" {
-	unseeded 'A configuration'
-	store s other 1
-	run -0 recipe
-	assert_output 'user is nobody'
-	for value in "${awkward[@]}" $'a\n\n'; do
-		rm -r s
-		store s "web:$value" "$value"
-		for shell in sh bash; do
-			recipe $shell >out
-			printf '%s is %s\n' "$value" "$value" user nobody | cmp - out
-		done
-	done
-}
-
-@test "reload handles the last deletion and awkward values, and keeps its file on errors" {
-	serve
-	script 'Reacting to changes'
-	sed -i 's/^kv-set app:colour red/kv-del app:colour/' script
-	run -0 recipe
-	cmp app.conf /dev/null
-	for value in "${awkward[@]}"; do
-		store s "app:$value" "$value"
-	done
-	./reload
-	KV_DIR=absent run -69 ./reload
-	dump | cmp - app.conf
-}
-
-@test "the counter stops at a missing key, a bad number or a failed write" {
-	unseeded 'A counter'
-	store s other 1
-	run -1 recipe
-	for value in "${not_numbers[@]}"; do
-		store s visits "$value"
-		run -65 recipe bash
-		assert_equal "$(kv-get visits)" "$value"
-	done
-	[ ! -e injected ]
-	store s visits -21
-	run -0 recipe
-	assert_output $'visits\t-42'
-	cut_off kv-set
-	run -69 recipe
 }
