@@ -177,6 +177,12 @@ def restart(s, n):
     return f"stopped in {stopped:.2f} s"
 
 
+def rename_prefix(s, n):
+    run(s.client("kv-mv", "-p", "session:us:1", "moved:"))
+    run(s.client("kv-mv", "-p", "moved:", "session:us:1"))
+    expect("keys", s.count("session:us:"), n // 2)
+
+
 def delete_prefix(s, n):
     chunks = ["--chunk", CHUNK] if s.mode in SHARDED else []
     deleted = run(s.client("kv-del", "-f", "-c", "-p", "session:us:", *chunks))
@@ -244,6 +250,7 @@ COMMANDS = [
             search_share(30, "--where", "active=true", "--sort", "-created"),
             SEARCHED),
     Command("restart", restart, ALL_MODES, stops_a_node=True),
+    Command("prefix-rename", rename_prefix, ("solo", "raft")),
     Command("prefix-delete", delete_prefix, memory_bar=True),
     Command("flushall", flush_all, ALL_MODES, may_refuse=SHARDED,
             memory_bar=True),

@@ -124,7 +124,7 @@ static void mistakes_are_refused(void)
 {
 	static const char *const wrong[] = {
 		"",	     "=1",     "!",	"!a=1",	       "a!1",
-		"a=>1",	     "a<>1",   "a=~x",	"a~x",	       "a>",
+		"a=>1",	     "a<>1",   "a=~x",	"a~",	       "a>",
 		"a is null", ".a=1",   "$.a=1", "a[0]=1",      "a=\"x",
 		"a=\"x\\\"", "a='x'y", "1<a<9", "a=1 AND b>2", "a,b",
 		"+a"};
