@@ -110,12 +110,16 @@ LUA_FIRST += -DKV_LUA_STATIC
 LUA_LIBS += -Wl,--wrap=luaS_newlstr
 endif
 
-CPPFLAGS_ALL = -std=gnu17 -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
+# C23, under the name that the compilers of Debian 12 know too.
+CPPFLAGS_ALL = -std=gnu2x -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
 	-iquote t/unit -include common/base/banned.h $(CPPFLAGS) $(filter -isystem%,$(FOUND))
 WARNINGS = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wwrite-strings -Wvla
 HARDENING = -fstack-protector-strong -fstack-clash-protection -fno-common \
 	-ffunction-sections -fdata-sections
+# An initializer must clear a whole union. From GCC 15 on, that takes a flag.
+ZERO_UNIONS := $(shell flag=-fzero-init-padding-bits=unions; \
+	$(CC) $$flag -E -x c /dev/null >/dev/null 2>&1 && echo $$flag)
 # One set of objects serves the programs and the installed libraries. Only kv.h
 # is exported, so internal calls stay direct and can be inlined.
 PIC = -fPIC -fvisibility=hidden
@@ -123,7 +127,8 @@ PIC = -fPIC -fvisibility=hidden
 with_og = $(patsubst -Og,-Og -DXXH_NO_INLINE_HINTS=1,$(1))
 # Optimizing the unit tests' own code takes longer than running it.
 UNIT_OPT = $(call with_og,$(if $(filter -O2,$(CFLAGS)),-Og))
-CFLAGS_ALL = $(CPPFLAGS_ALL) $(call with_og,$(CFLAGS)) $(WARNINGS) $(HARDENING) $(CFLAGS_EXTRA)
+CFLAGS_ALL = $(CPPFLAGS_ALL) $(call with_og,$(CFLAGS)) $(WARNINGS) $(HARDENING) \
+	$(ZERO_UNIONS) $(CFLAGS_EXTRA)
 LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(LIBRARY_DIRS) $(CFLAGS_EXTRA)
 # -lc comes first, because libbsd's archive has functions that libc has as well.
 LDLIBS_ALL = $(filter -l% %.a,$(FOUND)) $(LUA_LIBS) -lpthread -ldl -lm $(LDLIBS)
@@ -192,10 +197,6 @@ THREADED := $(addsuffix @--threads=2,$(call bats,serve concurrent \
 FULL_ONLY := $(filter-out t/bats/server/serve.bats@%,$(THREADED)) \
 	t/redis/long_commands t/redis/compression t/redis/notifications \
 	$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test $(filter %_memory_test,$(UNIT))
-# What each tier leaves out. The quick tier runs the whole of a Redis test that
-# does not read peers.QUICK.
-NOT_IN_quick = $(FULL_ONLY)
-NOT_IN_rest = $(shell grep -L peers.QUICK $(filter-out $(FULL_ONLY) $(REDIS),$(REDIS_TESTS)))
 # A first run starts these first; later ones know the times.
 LONGEST := $(addprefix $(BUILD)/t/,sim_test sim_masterless_test sim_solo_test power_log_test) \
 	$(call bats,crashtest examples_admin bench cluster \
@@ -204,11 +205,11 @@ ifdef TESTS
 TIER ?= full
 endif
 TIER ?= quick
-ifeq ($(filter quick full rest,$(TIER)),)
-$(error TIER must be quick, full or rest, not '$(TIER)')
+ifeq ($(filter quick full,$(TIER)),)
+$(error TIER must be quick or full, not '$(TIER)')
 endif
 ALL_TESTS = $(SUITES) $(THREADED) $(REDIS_TESTS) $(UNIT)
-TESTS ?= $(filter-out $(NOT_IN_$(TIER)), \
+TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)), \
 	$(filter $(ALL_TESTS),$(LONGEST)) $(filter-out $(LONGEST),$(ALL_TESTS)))
 
 # Builds use every processor; a -j on the command line wins. Other goals, as in
@@ -287,7 +288,8 @@ $(REDIS): $(BUILD)/t/%: $(BUILD)/t/redis/%.o $(LIB)
 	$(LINK) $< $(LIB) $(LDLIBS_ALL) $(HIREDIS) -o $@
 
 # Each file changes when its text does, and only then.
-$(BUILD)/flags: export FLAGS = $(CC) $(CFLAGS_ALL) $(PIC) $(LDFLAGS_ALL)
+$(BUILD)/flags: export FLAGS = $(CC) $(shell $(CC) --version 2>&1 | head -n 1) \
+	$(CFLAGS_ALL) $(PIC) $(LDFLAGS_ALL)
 $(BUILD)/members: export FLAGS = $(LIB_SRC) $(FOUND) $(LUA_LIBS)
 $(BUILD)/lua: export FLAGS = $(LUA_LINKAGE) $(LUA_FIRST)
 $(BUILD)/flags $(BUILD)/members $(BUILD)/lua: FORCE | $(BUILD)/has-libraries
@@ -301,6 +303,10 @@ $(BUILD)/has-libraries: FORCE | $(filter deps,$(MAKECMDGOALS))
 # For packagers, who owe their notices.
 static-libraries:
 	@realpath $(filter %.a,$(LDLIBS_ALL))
+
+# For builds of earlier releases, whose Makefiles lack them.
+release-cflags:
+	@echo $(ZERO_UNIONS)
 
 # What each release wrote, unpacked; see t/releases/record.
 $(BUILD)/t/releases/%: t/releases/%.tar.gz
@@ -459,7 +465,8 @@ bench-compare:
 		tree=build/release/$$commit-bench && mkdir -p $$tree && \
 		git archive $$commit Makefile cmd common t | tar -x -C $$tree && \
 		env -u MAKEFLAGS -u MAKELEVEL make -s -j$$(nproc) -C $$tree BUILD=build \
-			$(foreach v,CC CFLAGS CFLAGS_EXTRA,$(v)=$(call quote,$($(v)))) all && \
+			$(foreach v,CC CFLAGS,$(v)=$(call quote,$($(v)))) \
+			CFLAGS_EXTRA=$(call quote,$(ZERO_UNIONS) $(filter-out -Werror,$(CFLAGS_EXTRA))) all && \
 		BUILD=$(BUILD) t/bench/compare $$tree/build $(BENCH)
 
 bench-growth:
@@ -818,7 +825,7 @@ clean:
 
 -include $(OBJ:.o=.d)
 
-.PHONY: arm check-arm dist check-dist install-strip \
+.PHONY: release-cflags arm check-arm dist check-dist install-strip \
 	image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
 	sanitize-build tsan-build fuzz-build rados-build bench bench-compare bench-compaction bench-search bench-directory bench-shell bench-cluster bench-network mutants coverage install uninstall \
 	libraries precheck check-systemd check-network lint-source lint-build \

@@ -99,7 +99,7 @@ bool dial_take_tls_rejection(void)
 
 #define ADVICE " (use -a for another server, or -d for a store directory)"
 
-static int unreachable(const struct candidate *c, const char *why)
+static int cannot_reach(const struct candidate *c, const char *why)
 {
 	err_set(0, "cannot connect to '%s': %s; %s", c->address->text, why,
 		c->hint != NULL ? c->hint
@@ -140,7 +140,7 @@ static int timed_out(const struct candidate *c, enum stage stage)
 			       "out; check DNS, or increase --timeout",
 			       c->address->text);
 	if (stage == STAGE_CONNECT)
-		return unreachable(c, strerror(ETIMEDOUT));
+		return cannot_reach(c, strerror(ETIMEDOUT));
 	if (stage == STAGE_TLS)
 		return err_set(KV_EUNREACHABLE,
 			       "cannot connect to '%s': TLS handshake timed "
@@ -304,7 +304,7 @@ static int end_connect(const struct candidate *c, struct attempt *a)
 	if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0)
 		e = errno;
 	if (e != 0)
-		return unreachable(c, strerror(e));
+		return cannot_reach(c, strerror(e));
 	/* A request is one send: holding back its tail only costs time. */
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	a->events = 0;
@@ -399,8 +399,8 @@ static int connect_unix(const struct race *r, const struct candidate *c,
 		return autostart_connect(c->address, until, fd);
 	e = socket_connect_unix(c->address->path, until, fd);
 	if (e == ENAMETOOLONG)
-		return unreachable(c, "the path is too long for a socket");
-	return e == 0 ? 0 : unreachable(c, strerror(e));
+		return cannot_reach(c, "the path is too long for a socket");
+	return e == 0 ? 0 : cannot_reach(c, strerror(e));
 }
 
 static int connect_inet(const struct candidate *c, union inet_address to,
@@ -414,7 +414,7 @@ static int connect_inet(const struct candidate *c, union inet_address to,
 	inet_set_port(&to, (uint16_t)strtoul(c->address->port, NULL, 10));
 	if (fd < 0 || (connect(fd, &to.any, inet_length(&to)) != 0 &&
 		       errno != EINPROGRESS))
-		return unreachable(c, strerror(errno));
+		return cannot_reach(c, strerror(errno));
 	return 0;
 }
 

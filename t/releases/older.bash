@@ -13,8 +13,11 @@ build_older() {
 	[ -z "$OLDER_OBSTACLE" ] || return 0
 	mkdir -p "$OLDER"
 	git -C "$root" archive "$older" Makefile cmd common t | tar -x -C "$OLDER"
-	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$OLDER" \
-		BUILD=build CFLAGS=-O0 CFLAGS_EXTRA= all >&2
+	(
+		unset MAKEFLAGS MFLAGS MAKELEVEL
+		make -s -j"$(nproc)" -C "$OLDER" BUILD=build CFLAGS=-O0 \
+			CFLAGS_EXTRA="$(make -s -C "$root" release-cflags)" all >&2
+	)
 }
 
 need_older() {

@@ -31,10 +31,10 @@ ci() {
 	PATH=$PWD/bin:$PATH .ci/run "$@" 3>&-
 }
 
-@test "a change gets make check, the rest of the full tier, and lint since the release" {
+@test "a change gets make check, the full tier, and lint since the release" {
 	run -0 ci
 	grep 'bare root .* make check ' calls
-	grep ' KV_SIM_SEEDS=400 .* check TIER=rest$' calls
+	grep ' KV_SIM_SEEDS=400 .* check TIER=full$' calls
 	grep ' lint-source SINCE=0123abcd$' calls
 	grep '^make .* arm$' calls
 	run -1 grep -E 'mutants|fuzz|trixie|check-arm' calls
@@ -76,7 +76,7 @@ ci() {
 }
 
 @test "a full tier without a test fails the run" {
-	stub_make '*TIER=rest) echo "0 passed, 0 failed" ;;'
+	stub_make '*check?TIER=full) echo "0 passed, 0 failed" ;;'
 	run -1 ci
 }
 

@@ -25,7 +25,7 @@ program() {
 }
 
 # bats test_tags=full
-@test "the quick tier and the rest are together the full tier" {
+@test "the quick tier leaves out the tests tagged full, unless they are quick too" {
 	suite a.bats <<-'END'
 		test plain { true; }
 		tags full
@@ -36,26 +36,8 @@ program() {
 	run -0 run_files quick ./a.bats
 	assert_line '2 passed, 0 failed'
 	refute_output --partial slow
-	run -0 run_files rest ./a.bats
-	assert_line --partial 'ok 1 slow'
-	assert_line '1 passed, 0 failed'
 	run -0 run_files full ./a.bats
 	assert_line '3 passed, 0 failed'
-}
-
-files_of_tier() {
-	# shellcheck disable=SC2016 # make expands it
-	env -i PATH="$PATH" make -s TIER="$1" --eval 'list: ; @printf "%s\n" $(TESTS)' list
-}
-
-# bats test_tags=full
-@test "the rest leaves out only files that the quick tier runs whole" {
-	cd "$source_dir"
-	assert_equal "$({ files_of_tier quick && files_of_tier rest; } | sort -u)" \
-		"$(files_of_tier full | sort)"
-	run -0 files_of_tier rest
-	while read -r file; do assert_line "$file"; done < <(grep -rIl 'peers.*QUICK' t/redis)
-	assert_equal "$(grep -rIl KV_TEST_TIER t/redis)" t/redis/peers.py
 }
 
 @test "the file that took longest starts first, and a skip has its reason" {
