@@ -119,7 +119,7 @@ add_older() {
 		start_node $node
 	done
 	eventually kv-queue work --results done: q: cat
-	assert_equal "$(kv-get -k)" done:a
+	assert_equal "$(kv-get -k)" $'awaited\ndone:a'
 }
 
 @test "0.8.0 refuses a store that has had results" {
