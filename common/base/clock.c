@@ -7,6 +7,7 @@
 #include <time.h>
 
 static _Atomic int64_t followed_origin_ms;
+static _Atomic uint64_t followed_doubt_ms;
 
 static uint64_t read_ns(clockid_t id)
 {
@@ -16,9 +17,15 @@ static uint64_t read_ns(clockid_t id)
 	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
-void clock_follow(int64_t origin_ms)
+void clock_follow(int64_t origin_ms, uint64_t doubt_ms)
 {
 	followed_origin_ms = origin_ms;
+	followed_doubt_ms = doubt_ms;
+}
+
+uint64_t clock_doubt_ms(void)
+{
+	return followed_doubt_ms;
 }
 
 uint64_t clock_system_ms(void)

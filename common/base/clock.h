@@ -16,8 +16,10 @@ uint64_t clock_monotonic_ns(void);
 #define CLOCK_TOLERANCE_MS 1000
 
 /* From now on, wall time is the monotonic clock plus `origin_ms` whenever the
- * system's clock disagrees with that. 0: it is always the system's. */
-void clock_follow(int64_t origin_ms);
+ * system's clock disagrees with that. 0: it is always the system's. The true
+ * time may be later by `doubt_ms`, which new TTLs and delays add. */
+void clock_follow(int64_t origin_ms, uint64_t doubt_ms);
+uint64_t clock_doubt_ms(void);
 uint64_t clock_system_ms(void);
 
 /* The wall time under clock_follow(). */

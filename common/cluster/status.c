@@ -590,8 +590,8 @@ static bool were_all_asked(const struct cluster_status *status,
 int status_newer_error(const char *address)
 {
 	return err_set(KV_EUNAVAILABLE,
-		       "the node at '%s' has newer writes than the survivor "
-		       "that left it out: keep its directory, and see \"A "
+		       "the node at '%s' may have writes that the survivor "
+		       "lacks: keep its directory, and see \"A "
 		       "majority is lost\" in kv-troubleshooting(7)",
 		       address);
 }

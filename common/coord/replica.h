@@ -62,7 +62,7 @@ struct replica_events {
 	uint64_t (*wall_ms)(void *arg);
 	/* See clock_follow(). NULL for the Raft group of a masterless cluster,
 	 * which asks a quorum's clocks about each expiry. */
-	void (*follow_clock)(int64_t origin_ms);
+	void (*follow_clock)(int64_t origin_ms, uint64_t doubt_ms);
 	/* A sentence for the server's log. */
 	void (*log)(void *arg, const char *line);
 	void *arg;

@@ -267,7 +267,7 @@ static int take_snapshot(struct long_txn *l)
 	if (l->all_keys)
 		freeze_clock(l);
 	l->x.txn.version = store_version(s) + 1;
-	l->x.txn.now_ms = store_ttl_start(s);
+	l->x.txn.now_ms = store_now(s);
 	l->x.await = long_await_item;
 	l->probe.s = s;
 	txn_depends_on_all(&l->x);

@@ -144,7 +144,7 @@ void txn_do_stats(struct txn *t, struct txn_stats *stats)
 
 uint64_t txn_do_now(struct txn *t)
 {
-	return store_ttl_start(txn_of(t)->s);
+	return store_now(txn_of(t)->s);
 }
 
 static uint64_t do_expired_to(struct txn *t)

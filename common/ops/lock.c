@@ -154,7 +154,7 @@ static int refuse_held(struct txn *t, struct slice name,
 }
 
 static int write_lock(struct txn *t, struct slice key, struct slice holder,
-		      uint64_t ttl_ms)
+		      uint64_t since_ms, uint64_t ttl_ms)
 {
 	size_t room = holder.len + 2 * (1 + INT_TEXT_MAX) + 1;
 	char *value = txn_alloc(t, room);
@@ -165,8 +165,14 @@ static int write_lock(struct txn *t, struct slice key, struct slice holder,
 	if (holder.len != 0)
 		memcpy(value, holder.data, holder.len);
 	n = snprintf(value + holder.len, room - holder.len,
-		     "\t%" PRIu64 "\t%" PRIu64, txn_now(t), ttl_ms);
+		     "\t%" PRIu64 "\t%" PRIu64, since_ms, ttl_ms);
 	return txn_set(t, key, slice_of(value, holder.len + (size_t)n), 0);
+}
+
+/* A lock that nobody holds, and nobody gets for that long. */
+static int write_wait(struct txn *t, struct slice key, uint64_t ms)
+{
+	return write_lock(t, key, slice_of(NULL, 0), txn_ttl_start(t), ms);
 }
 
 /* Whether the last read has met damage that is to be passed over. */
@@ -217,7 +223,8 @@ static int grant(struct txn *t, struct slice key, const struct request *req,
 	int r = floor_issue(t, &reply->version);
 
 	return r != 0 ? r
-		      : write_lock(t, key, req->changes[0].value, req->ttl_ms);
+		      : write_lock(t, key, req->changes[0].value, txn_now(t),
+				   req->ttl_ms);
 }
 
 int op_lock(struct txn *t, const struct request *req, struct reply *reply)
@@ -384,8 +391,7 @@ static int release(struct txn *t, const struct request *req, struct slice key,
 		r = end_attempt(t, req, facts, reply);
 	if (r != 0)
 		return r;
-	return reply->job.wait_ms != 0 ? write_lock(t, key, slice_of(NULL, 0),
-						    reply->job.wait_ms)
+	return reply->job.wait_ms != 0 ? write_wait(t, key, reply->job.wait_ms)
 				       : txn_delete(t, key);
 }
 
@@ -664,9 +670,11 @@ int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 	if (r == 0)
 		r = job_states_create(t, jobs, n);
 	for (size_t i = 0; r == 0 && i < n; i++) {
-		r = write_lock(t, keys[i], slice_of(NULL, 0),
-			       restores ? op_delay_left_ms(&jobs[i], txn_now(t))
-					: delay_ms);
+		r = restores
+			    ? write_lock(t, keys[i], slice_of(NULL, 0),
+					 txn_now(t),
+					 op_delay_left_ms(&jobs[i], txn_now(t)))
+			    : write_wait(t, keys[i], delay_ms);
 		(void)coroutine_spend(1);
 	}
 	reply->job.wait_ms = delay_ms;
@@ -705,8 +713,7 @@ static int begin_attempt(struct txn *t, const struct request *req,
 	reply->nitems = 0;
 	if (req->job.stays) {
 		reply->job.wait_ms = job_backoff_ms(c->holder, s.failures);
-		return write_lock(t, c->lock, slice_of(NULL, 0),
-				  reply->job.wait_ms);
+		return write_wait(t, c->lock, reply->job.wait_ms);
 	}
 	return give_up(t, req, &s, job, &(struct lock_facts){0}, &reply->job);
 }

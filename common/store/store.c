@@ -13,15 +13,8 @@ uint64_t store_now(const struct store *s)
 {
 	if (s->snapshot_ms != 0)
 		return s->snapshot_ms;
-	return (s->options.now_ms != NULL
-			? s->options.now_ms(s->options.now_arg)
-			: clock_wall_ms()) -
-	       s->clock_doubt_ms;
-}
-
-uint64_t store_ttl_start(const struct store *s)
-{
-	return store_now(s) + s->clock_doubt_ms;
+	return s->options.now_ms != NULL ? s->options.now_ms(s->options.now_arg)
+					 : clock_wall_ms();
 }
 
 uint64_t store_txn_now(const struct store *s)
@@ -31,8 +24,8 @@ uint64_t store_txn_now(const struct store *s)
 	if (ms == NULL)
 		return store_now(s);
 	if (*ms == 0)
-		*ms = store_ttl_start(s); /* as txn_now() has it */
-	return *ms - s->clock_doubt_ms;
+		*ms = store_now(s); /* as txn_now() has it */
+	return *ms;
 }
 
 uint64_t store_expiry_clock(const struct store *s)

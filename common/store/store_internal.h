@@ -178,7 +178,6 @@ struct store {
 	/* Of a snapshot: when it was taken, which stays its clock's reading;
 	 * and the search files that are older, as struct search_file. */
 	uint64_t snapshot_ms;
-	_Atomic uint64_t clock_doubt_ms; /* see store_log_doubt_clock() */
 	struct buf search_files;
 
 	struct store_log *log; /* NULL: not replicated */
@@ -221,8 +220,6 @@ static inline uint64_t log_position(uint64_t number, uint64_t offset)
 
 /* Wall clock; in a snapshot it stands still. */
 uint64_t store_now(const struct store *s);
-/* When a TTL starts: later than that, under store_log_doubt_clock(). */
-uint64_t store_ttl_start(const struct store *s);
 
 /* The same, but not before the expiry floor. */
 uint64_t store_expiry_clock(const struct store *s);

@@ -25,6 +25,7 @@
 #define BASE_TXN_H
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "txn/capability.h"
 #include "txn/progress.h"
 #include "txn/query.h"
@@ -527,6 +528,12 @@ static inline uint64_t txn_now(struct txn *t)
 	if (t->now_ms == 0)
 		t->now_ms = t->ops->now_ms(t);
 	return t->now_ms;
+}
+
+/* What a TTL or a delay is added to; see clock_follow(). */
+static inline uint64_t txn_ttl_start(struct txn *t)
+{
+	return txn_now(t) + clock_doubt_ms();
 }
 
 #endif

@@ -101,6 +101,21 @@ add_older() {
 	done
 }
 
+@test "a restore of delayed jobs changes nothing until 0.8.0 is upgraded" {
+	kv-queue add -d s --delay 1h q: later
+	kv-backup -d s archive
+	plan_cluster 3
+	start_node n1
+	for node in n2 n3; do start_older $node; done
+	await_cluster
+	eventually kv-cluster -a "127.0.0.1:${ports[n1]}" transfer n2
+	for node in n1 n2; do
+		run ! kv-backup -a "127.0.0.1:${ports[$node]}" --restore archive
+		assert_output --partial 'finish the upgrade first'
+		assert_equal "$(kv-get -a "127.0.0.1:${ports[$node]}" -k)" awaited
+	done
+}
+
 @test "results are refused until the last node of 0.8.0 is upgraded" {
 	plan_cluster 3
 	start_node n1

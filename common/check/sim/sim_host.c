@@ -29,12 +29,20 @@ WRAP(int, clock_gettime, clockid_t id, struct timespec *t)
 	return 0;
 }
 
-WRAP(void, clock_follow, int64_t origin_ms)
+WRAP(void, clock_follow, int64_t origin_ms, uint64_t doubt_ms)
 {
-	if (sim_current != NULL)
-		sim_current->followed_ms = origin_ms;
-	else
-		__real_clock_follow(origin_ms);
+	if (sim_current == NULL) {
+		__real_clock_follow(origin_ms, doubt_ms);
+		return;
+	}
+	sim_current->followed_ms = origin_ms;
+	sim_current->doubt_ms = doubt_ms;
+}
+
+WRAP(uint64_t, clock_doubt_ms, void)
+{
+	return sim_current != NULL ? sim_current->doubt_ms
+				   : __real_clock_doubt_ms();
 }
 
 uint64_t sim_server_ms(void *node)

@@ -101,6 +101,7 @@ struct sim_node {
 	uint64_t clock_us;	 /* its monotonic clock is this far ahead */
 	int64_t skew_ms;
 	int64_t followed_ms; /* see clock_follow() */
+	uint64_t doubt_ms;
 	uint64_t wall_ms; /* the latest that its clock showed before it was set
 			   */
 	uint64_t slow_us; /* longer a flush takes */

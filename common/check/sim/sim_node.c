@@ -94,6 +94,7 @@ int sim_start(struct sim_net *net, unsigned node)
 	sim_enter(n);
 	n->clock_us = (uint64_t)1000000 * node;
 	n->followed_ms = 0;
+	n->doubt_ms = 0;
 	if (net->options.ballast)
 		simfs_share(n->disk);
 	r = open_server(n);

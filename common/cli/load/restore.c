@@ -325,6 +325,29 @@ static bool is_delayed(const struct change *c, uint64_t now_ms)
 	return change_due_ms(c) > now_ms;
 }
 
+/* Release 0.8.0 refuses the jobs, which is too late after a replacement. Its
+ * node protocol is 10. */
+static int check_release(kv *db)
+{
+	struct reply reply;
+	int code = client_ask(db, &(struct request){.op = OP_INFO}, &reply);
+
+	for (size_t i = 0; code == 0 && i < reply.ninfo; i++) {
+		const struct info_line *f = &reply.info[i];
+
+		if ((strcmp(f->name, "protocol") == 0 &&
+		     slice_eq(f->text, slice_str("10"))) ||
+		    (strcmp(f->name, "program_version") == 0 &&
+		     slice_eq(f->text, slice_str("0.8.0"))))
+			return err_set(
+				KV_EUSAGE,
+				"restoring delayed jobs requires release "
+				"0.9.0 on every node: finish the upgrade "
+				"first");
+	}
+	return code == KV_EPERM ? 0 : code;
+}
+
 /* A delayed job is never visible without its delay. */
 int restore_store(struct restore *r, struct request *req, struct reply *reply)
 {
@@ -339,6 +362,8 @@ int restore_store(struct restore *r, struct request *req, struct reply *reply)
 		delayed += is_delayed(&req->changes[i], now_ms);
 	if (delayed != 0)
 		code = client_has_queues(r->db, &has_queues);
+	if (code == 0 && has_queues && !client_is_embedded(r->db))
+		code = check_release(r->db);
 	if (code != 0 || !has_queues)
 		return code != 0 ? code : store_records(r, req, reply);
 	others.changes = calloc(n, sizeof(*others.changes));

@@ -119,16 +119,19 @@ static int64_t majority_origin(struct primary *p, uint64_t *doubt_ms)
 static void follow_majority(struct primary *p)
 {
 	uint64_t doubt_ms;
-	int64_t earliest = majority_origin(p, &doubt_ms);
-	int64_t origin = earliest + (int64_t)doubt_ms;
+	int64_t origin = majority_origin(p, &doubt_ms);
 	int64_t ahead = origin != 0 ? p->clocks.own_origin_ms - origin : 0;
 	bool is_wrong = doubt_ms == 0 && llabs(ahead) > CLOCK_TOLERANCE_MS;
 
 	if (p->events.follow_clock != NULL) {
-		p->events.follow_clock(origin);
-		p->clocks.doubt_ms = doubt_ms;
-		if (p->store != NULL)
-			store_log_doubt_clock(p->store, doubt_ms);
+		p->events.follow_clock(origin, doubt_ms);
+		if (doubt_ms != 0 && !p->clocks.is_in_doubt)
+			primary_say(p,
+				    "the known clocks differ by %.1f s, which "
+				    "is added to new TTLs; synchronise the "
+				    "clocks",
+				    (double)doubt_ms / 1000);
+		p->clocks.is_in_doubt = doubt_ms != 0;
 	}
 	if (is_wrong && !p->clocks.is_wrong)
 		primary_say(p,

@@ -7,8 +7,8 @@
  * origin stays valid while its member is down, and when the asker's own wall
  * clock steps. The cluster's time is the latest that a majority has reached.
  *
- * While that depends on a clock that is not known yet, TTLs start at the latest
- * possible time, and keys expire by the earliest.
+ * While that depends on a clock that is not known yet, the time is the earliest
+ * possible one, but TTLs and delays start at the latest.
  */
 #ifndef REPLICA_PRIMARY_CLOCK_H
 #define REPLICA_PRIMARY_CLOCK_H
@@ -25,10 +25,10 @@ struct peer_clock {
 struct peer_clocks {
 	struct peer_clock peers[MEMBERS_MAX];
 	int64_t own_origin_ms;
-	uint64_t doubt_ms; /* see store_log_doubt_clock() */
 	uint64_t due_ms;   /* of primary_mind_clocks() */
 	uint64_t eager_ms; /* until then it is due in every iteration */
 	bool is_wrong;	   /* this node's, as the log has said */
+	bool is_in_doubt;  /* likewise */
 };
 
 /* Asks the peers whose turn it is. */

@@ -381,7 +381,6 @@ void primary_set_store(struct replica *r, struct store *store)
 	}
 	p->phase = PRIMARY_ACTIVE;
 	store_watch(store, primary_key_changed, p);
-	store_log_doubt_clock(store, p->clocks.doubt_ms);
 	store_log_follow(p->store);
 	if (p->state.emptying)
 		start_again(p);

@@ -948,7 +948,7 @@ bool session_handle(struct session *s, struct slice *input)
 	struct feed feed = {
 		.max = s->hub->options.max_line,
 		.at_once = hub_is_solo(s->hub),
-		.now_ms = clock_wall_ms(),
+		.now_ms = clock_wall_ms() + clock_doubt_ms(),
 		.login = &s->login,
 	};
 

@@ -210,10 +210,6 @@ void store_log_reveal(struct store *s);
  */
 int store_log_propose(struct store *s, const struct change *changes, size_t n);
 
-/* The wall clock may be ahead by so much. Expiry and commit times lag it by
- * that, but new TTLs start from it. */
-void store_log_doubt_clock(struct store *s, uint64_t ms);
-
 /* While it is held, a leader logs neither expiry nor garbage collection. */
 void store_log_hold(struct store *s, bool held);
 

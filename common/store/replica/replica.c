@@ -100,11 +100,6 @@ void store_log_refuse(struct store *s, const char *why)
 		 why != NULL ? why : "");
 }
 
-void store_log_doubt_clock(struct store *s, uint64_t ms)
-{
-	s->clock_doubt_ms = ms;
-}
-
 void store_log_hold(struct store *s, bool held)
 {
 	s->log->held = held;

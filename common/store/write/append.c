@@ -451,9 +451,8 @@ void store_encode_items(struct store *s, struct placed *p,
 
 static uint64_t now_seconds(const struct store *s)
 {
-	return s->options.now_ms != NULL || s->clock_doubt_ms != 0
-		       ? store_now(s) / 1000
-		       : clock_wall_seconds();
+	return s->options.now_ms != NULL ? store_now(s) / 1000
+					 : clock_wall_seconds();
 }
 
 static void encode_header(const struct store *s, const struct placed *p)

@@ -85,7 +85,7 @@ survive_by_mistake() {
 		run -69 kv-cluster status -a "$(for node in $order; do
 			echo "127.0.0.1:${ports[$node]}"
 		done | paste -sd ,)"
-		assert_output --regexp "(${ports[n2]}|${ports[n3]})' has newer writes"
+		assert_output --regexp "(${ports[n2]}|${ports[n3]})' may have writes"
 	done
 	await_log n1 'keep its directory'
 	await_log n2 'keep its directory'
@@ -93,7 +93,7 @@ survive_by_mistake() {
 	for node in n2 n3; do kill_node $node; done
 	up n2
 	run -69 kv-cluster status
-	assert_output --partial 'has newer writes'
+	assert_output --partial 'may have writes'
 	run -69 kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
 	assert_output --partial 'keep its directory'
 	[[ $(node_info n1 members) != *n2* ]]

@@ -4,6 +4,7 @@
  */
 #include "primary_cluster.h"
 
+#include "base/clock.h"
 #include "check/sim/sim_impl.h"
 #include "coord/primary/primary_impl.h"
 
@@ -96,6 +97,9 @@ static void the_log_decides_between_two_clocks(void)
 		CHECK_INT(sim_start(net, 1), 0);
 		CHECK_INT(sim_start(net, 2), 0);
 		make_leader(1 + (i / 2));
+		CHECK(llabs((int64_t)(sim_server_ms(&net->nodes[leader()]) -
+				      sim_wall_ms(&net->nodes[2]))) <=
+		      CLOCK_TOLERANCE_MS);
 		set_expiring(leader(), "after");
 		CHECK_INT(sim_start(net, 3), 0);
 		if (i & 1) { /* the other clock might have stood still */

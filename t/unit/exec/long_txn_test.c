@@ -857,27 +857,6 @@ static void on_a_leader_it_waits_for_a_mass_expiry(void)
 	end();
 }
 
-static uint64_t ttl_start_ms;
-
-static void copy_and_read_the_clock(struct txn *t, struct buf *out)
-{
-	copy(t, out);
-	ttl_start_ms = txn_now(t);
-}
-
-static void its_ttls_start_at_the_later_of_two_clocks(void)
-{
-	struct run r;
-
-	begin(true);
-	store_log_doubt_clock(s, 3600000);
-	start(&r, copy_and_read_the_clock, false);
-	ttl_start_ms = 0;
-	CHECK_INT(finish(&r), 0);
-	CHECK_INT(ttl_start_ms, NOW);
-	end();
-}
-
 static void step_down_at_any_step(command_fn *fn)
 {
 	bool running = true;
@@ -928,5 +907,4 @@ TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
 	  T(a_cancelled_write_is_collected),
 	  T(an_unfinished_write_is_collected_after_a_restart),
 	  T(on_a_leader_it_waits_for_a_mass_expiry),
-	  T(its_ttls_start_at_the_later_of_two_clocks),
 	  T(a_leader_may_step_down_at_any_step))

@@ -13,6 +13,7 @@
 #include "store/store.h"
 #include "test.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -587,11 +588,31 @@ static void every_ttl_starts_at_the_later_of_two_clocks(void)
 	fresh();
 	for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
 		CHECK_STR(say("SET k v"), "+OK");
-		store_log_doubt_clock(s, 3600000);
+		clock_follow(0, 3600000);
 		CHECK(say(commands[i])[0] != '-');
-		store_log_doubt_clock(s, 0);
-		CHECK_STR(say("TTL k"), ":600");
+		clock_follow(0, 0);
+		CHECK_STR(say("TTL k"), ":4200");
 	}
+	finish();
+}
+
+static void no_moment_has_passed_by_the_later_of_two_clocks(void)
+{
+	char command[64];
+
+	fresh();
+	CHECK_STR(say("SET k v EX 600"), "+OK");
+	clock_follow(0, 3600000);
+	CHECK_STR(say("TTL k"), ":600");
+	snprintf(command, sizeof(command), "PEXPIREAT k %" PRIu64,
+		 fake_now + 60000);
+	CHECK_STR(say(command), ":1");
+	CHECK_STR(say("TTL k"), ":60");
+	snprintf(command, sizeof(command), "SET k w PXAT %" PRIu64,
+		 fake_now + 30000);
+	CHECK_STR(say(command), "+OK");
+	CHECK_STR(say("TTL k"), ":30");
+	clock_follow(0, 0);
 	finish();
 }
 
@@ -979,6 +1000,7 @@ TEST_MAIN(T(what_is_set_is_got_also_after_opening_again),
 	  T(scan_leaves_expired_keys_out), T(every_key_may_be_the_random_one),
 	  T(hello_chooses_the_version),
 	  T(every_ttl_starts_at_the_later_of_two_clocks),
+	  T(no_moment_has_passed_by_the_later_of_two_clocks),
 	  T(replies_can_be_left_out),
 	  T(quit_and_broken_framing_end_the_connection),
 	  T(what_looks_like_http_is_not_answered),

@@ -22,7 +22,7 @@ static bool from_now(struct call *c, enum time_unit unit, int64_t *ms)
 {
 	if (unit != TIME_SECONDS && unit != TIME_MS)
 		return true;
-	return !__builtin_add_overflow(*ms, (int64_t)txn_now(c->txn), ms);
+	return !__builtin_add_overflow(*ms, (int64_t)txn_ttl_start(c->txn), ms);
 }
 
 bool call_moment(struct call *c, size_t i, enum time_unit unit,
