@@ -5,6 +5,7 @@
 #include "kv-backup_parts.h"
 
 #include "backup/report.h"
+#include "backup/restore_note.h"
 #include "backup/verify.h"
 #include "base/clock.h"
 #include "base/parse.h"
@@ -83,7 +84,7 @@ static int read_options(struct options *o, struct job *job, int argc,
 		 .given = &job->selects, .text = &job->at_text,
 		 .take = take_moment},
 		{"choice", 0, "N",
-		 "if TIME is ambiguous: which of the listed states",
+		 "which of the listed states, if TIME has several",
 		 .small = &job->choice, .min = 1},
 		{"prefix", 'p', "P", "only the keys that begin with P",
 		 .given = &job->selects, .slice = &job->prefix},
@@ -196,8 +197,9 @@ static int read_archive(const struct job *job, struct out *out)
 	int r = archive_list_some(&a);
 
 	if (r == 0 && job->action == DUMP)
-		r = report_dump(&a, job->at, job->prefix,
-				database_is_0(&job->database), out);
+		r = report_dump(&a, restore_note_resolve(&a, job->at),
+				job->prefix, database_is_0(&job->database),
+				out);
 	else if (r == 0 && job->action == LIST)
 		r = report_periods(&a, job->json, out);
 	else if (r == 0 && job->action == LOG)

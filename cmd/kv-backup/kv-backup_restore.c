@@ -2,10 +2,9 @@
  * kv-backup_restore.c - makes a store equal to a state of the archive.
  *
  * The state is dumped to a spool, which then replaces the prefix. The archive's
- * own store is backed up before that, so the restore can be undone; and after
- * it, so that the archive's latest state is not the one that was replaced.
- * Those backups must not become what the next restore takes by default, unless
- * all keys were restored: see RESTORE_NOTE_LATEST.
+ * own store is backed up before that, so the restore can be undone. That backup
+ * has a mistake in it, or is of a copy with the store's ID, so it must not
+ * become the archive's default state: see RESTORE_NOTE_LATEST.
  */
 #include "cli/program.h"
 #include "kv-backup_parts.h"
@@ -25,12 +24,11 @@ struct restoration {
 	const struct job *job;
 	struct archive archive;
 	struct restore_note note;
-	struct restore_note latest;
 	bool exists, has_keys, has_prefix; /* the store */
 	bool is_own, is_heir;
 	bool has_latest; /* that note exists */
 	bool resumes;
-	bool has_note; /* an archive on a read-only disk gets none */
+	bool has_note; /* an archive that cannot be written gets none */
 	int dump;
 };
 
@@ -121,30 +119,37 @@ static int find_owner(struct restoration *x, const struct timeline *t)
 	return 0;
 }
 
+/* If the last file is damaged, the default state stays an error. */
 static int note_latest(struct restoration *x, const struct timeline *t)
 {
+	const struct archive *a = &x->archive;
+	struct restore_note latest = {
+		.store = RESTORE_NOTE_LATEST,
+		.command = x->note.command,
+		.at = {MOMENT_FILE, a->members[a->count - 1].number}};
 	struct point p;
 	int r = timeline_find(t, &x->archive,
 			      (struct moment){.kind = MOMENT_LATEST}, &p);
 
-	if (r != 0)
+	if (r == 0)
+		latest.at = timeline_pin(a, &p);
+	else if (r != KV_EDAMAGED || x->job->at_text == NULL)
 		return r;
-	x->latest = (struct restore_note){.store = RESTORE_NOTE_LATEST,
-					  .command = x->note.command,
-					  .at = timeline_pin(&x->archive, &p)};
-	return restore_note_write(&x->archive, &x->latest);
+	return restore_note_write(a, &latest);
 }
 
 static int pin(struct restoration *x, const struct timeline *t)
 {
 	struct point p;
-	int r = x->note.at.kind != MOMENT_FILE
-			? timeline_find(t, &x->archive, x->job->at, &p)
-			: 1;
+	int r;
 
+	if (x->note.at.kind == MOMENT_FILE)
+		return 0;
+	r = timeline_find(t, &x->archive,
+			  restore_note_resolve(&x->archive, x->job->at), &p);
 	if (r == 0)
 		x->note.at = timeline_pin(&x->archive, &p);
-	return r == 1 ? 0 : r;
+	return r;
 }
 
 static int name_undo(struct restoration *x, const struct timeline *t)
@@ -172,12 +177,17 @@ static int dump(struct restoration *x, const struct timeline *t)
 	return r;
 }
 
+static bool is_unwritable(int code)
+{
+	return code == KV_EPERM || code == KV_EFULL;
+}
+
 static int write_note(struct restoration *x)
 {
-	if (!x->is_own && access(x->archive.dir, W_OK) != 0)
-		return 0;
-	x->has_note = true;
-	return restore_note_write(&x->archive, &x->note);
+	int r = restore_note_write(&x->archive, &x->note);
+
+	x->has_note = r == 0;
+	return is_unwritable(r) && (!x->is_own || x->job->force) ? 0 : r;
 }
 
 /* ---- the steps ---- */
@@ -225,7 +235,7 @@ static int begin(struct restoration *x)
 
 	x->note.command = hash_command(x->job);
 	x->has_latest =
-		restore_note_read(&x->archive, RESTORE_NOTE_LATEST, &x->latest);
+		restore_note_read(&x->archive, RESTORE_NOTE_LATEST, &earlier);
 	if (r == 0)
 		r = with_timeline(x, find_owner);
 	return r == 0 && x->exists &&
@@ -240,25 +250,26 @@ static int begin(struct restoration *x)
 static int save_present(struct restoration *x)
 {
 	struct err_saved why;
+	bool can_force;
 	int r = x->has_latest ? 0 : with_timeline(x, note_latest);
 
-	if (r != 0)
+	if (r != 0 && !is_unwritable(r))
 		return r;
-	if (x->job->at.kind == MOMENT_LATEST && !x->resumes)
-		x->note.at = x->latest.at;
-	r = write_archive(x->job);
+	if (r == 0)
+		r = write_archive(x->job);
 	err_save(&why);
 	if (r == KV_EDATA && why.cause == CAUSE_OTHER_STORE) {
 		x->is_own = false;
 		return 0;
 	}
-	if (r == KV_EDAMAGED && x->job->force)
+	can_force = r == KV_EDAMAGED || is_unwritable(r);
+	if (r != 0 && !(can_force && x->job->force))
+		return err_set(r, "cannot back up the present state: %s%s",
+			       why.text,
+			       can_force ? "; --force restores anyway" : "");
+	if (r != 0)
 		program_complain();
-	else if (r != 0)
-		return err_set(
-			r, "cannot back up the present state: %s%s", why.text,
-			r == KV_EDAMAGED ? "; --force restores anyway" : "");
-	return with_timeline(x, name_undo);
+	return is_unwritable(r) ? 0 : with_timeline(x, name_undo);
 }
 
 /* It changes no key. */
@@ -289,16 +300,8 @@ static int prepare(struct restoration *x)
 
 static int finish(struct restoration *x)
 {
-	int r = x->is_own ? write_archive(x->job) : 0;
-
-	if (r == KV_EDAMAGED && x->job->force) {
-		program_complain();
-		r = 0;
-	}
-	if (r == 0 && x->is_own && x->job->prefix.len == 0)
-		r = restore_note_remove(&x->archive, RESTORE_NOTE_LATEST);
-	if (r != 0 || !x->has_note)
-		return r;
+	if (!x->has_note)
+		return 0;
 	x->note.command = 0;
 	return x->note.heir_of != 0
 		       ? write_note(x)

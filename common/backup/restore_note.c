@@ -56,6 +56,16 @@ bool restore_note_read(const struct archive *a, uint64_t store,
 	return true;
 }
 
+struct moment restore_note_resolve(const struct archive *a, struct moment at)
+{
+	struct restore_note note;
+
+	return at.kind == MOMENT_LATEST &&
+			       restore_note_read(a, RESTORE_NOTE_LATEST, &note)
+		       ? note.at
+		       : at;
+}
+
 int restore_note_write(const struct archive *a, const struct restore_note *note)
 {
 	char path[PATH_MAX], bytes[NOTE_BYTES] = {0};

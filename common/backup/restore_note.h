@@ -27,6 +27,8 @@ struct restore_note {
 /* False: there is none that can be read. */
 bool restore_note_read(const struct archive *a, uint64_t store,
 		       struct restore_note *note);
+/* `at`, or for MOMENT_LATEST the state of the last ordinary backup. */
+struct moment restore_note_resolve(const struct archive *a, struct moment at);
 /* 0 or KV_E... with err_text(). */
 MUST_CHECK int restore_note_write(const struct archive *a,
 				  const struct restore_note *note);

@@ -47,6 +47,7 @@ check_own() {
 	contents | cmp - bad
 	kv-backup --restore --at "$first" -p a: archive
 	contents | cmp - <(grep '"a:' good; grep '"b:' bad)
+	kv-backup archive
 	assert_equal "$(kv-backup --list archive | cut -f 1)" range
 	kv-backup --verify archive
 }
@@ -161,9 +162,64 @@ check_heir() {
 	kv-backup --restore archive
 	assert_equal "$(kv-get c)" 1
 	kv-backup --restore --at "$first" archive
+	kv-backup archive
 	spoil
 	kv-backup --restore archive
 	contents | cmp - good
+}
+
+@test "nor that of a dump, or of a restore into a new store" {
+	fill
+	spoil
+	run -65 kv-backup --restore --at 2001-01-01 archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - good
+	kv-backup --dump archive | kv-set -d copy --bulk --format dump
+	contents -d copy | cmp - good
+}
+
+@test "a restore into a copy of the store leaves the archive's state" {
+	fill
+	kv-set c 1
+	kv-backup archive
+	contents >expected
+	cp -a s copy
+	kv-backup --restore --at "$first" -d copy archive
+	contents -d copy | cmp - good
+	kv-set -d copy test 1
+	kv-backup --restore -d copy archive
+	spoil
+	kv-backup --restore archive
+	contents | cmp - expected
+}
+
+@test "an earlier state is restored though the last file is damaged" {
+	fill
+	kv-set c 1
+	kv-backup archive
+	truncate -s -9 archive/*2.changes
+	spoil
+	kv-backup --restore --at "$first" archive
+	contents | cmp - good
+	run -65 kv-backup --dump archive
+}
+
+read_only() {
+	# shellcheck disable=SC2016 # for that shell
+	unshare -Urm sh -c 'mount --bind -o ro archive archive && exec "$@"' sh "$@"
+}
+
+@test "a read-only archive is restored into its own store with --force" {
+	fill
+	read_only true || skip 'no user namespaces'
+	spoil
+	run -77 read_only kv-backup --restore archive
+	assert_output --partial --force
+	contents | cmp - bad
+	read_only kv-backup --restore --force archive
+	contents | cmp - good
+	read_only kv-backup --restore -d new archive
+	contents -d new | cmp - good
 }
 
 @test "a new store that is restored again still continues the archive" {
