@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "cli/sheet/cell.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -48,6 +49,15 @@ static bool has_cell(const struct csv_row *row, bool (*test)(struct slice))
 	return false;
 }
 
+/* A record begins with its own number or date. */
+static bool is_identifier(struct slice cell)
+{
+	for (size_t i = 0; i < cell.len; i++)
+		if (isalpha((unsigned char)cell.data[i]))
+			return false;
+	return cell.len != 0 && cell_is_digit(*cell.data);
+}
+
 /* Columns of years, prices or averages have no sums. */
 static enum totals_verdict judge_row(const struct totals *t,
 				     const struct sheet_column *columns,
@@ -55,6 +65,10 @@ static enum totals_verdict judge_row(const struct totals *t,
 {
 	size_t numbers = 0, sums = 0, large = 0;
 	bool is_proven = t->group_rows > 1 || t->has_groups;
+	/* As in 3,Total Recall,24.99. */
+	bool may_be_record = is_identifier(cell_trim(csv_cell(row, 0))) &&
+			     !has_cell(row, cell_is_total);
+	double tolerance = may_be_record ? EXACT : ROUNDING;
 
 	for (size_t i = 0; i < t->n; i++) {
 		const double *value = columns[i].value;
@@ -62,9 +76,9 @@ static enum totals_verdict judge_row(const struct totals *t,
 
 		for (size_t k = 0; k < 2; k++)
 			fits |= is_near(t->sums[(2 * i) + k].group, value[k],
-					ROUNDING) ||
+					tolerance) ||
 				is_near(t->sums[(2 * i) + k].all, value[k],
-					ROUNDING);
+					tolerance);
 		numbers += fabs(value[0]) + fabs(value[1]) > 0;
 		sums += fits;
 		large += fits &&
@@ -78,7 +92,8 @@ static enum totals_verdict judge_row(const struct totals *t,
 	if (!has_cell(row, cell_names_total))
 		return TOTALS_NO;
 	if (sums == numbers)
-		return is_proven && (large != 0 || t->has_groups)
+		return is_proven && !may_be_record &&
+				       (large != 0 || t->has_groups)
 			       ? TOTALS_YES
 			       : TOTALS_PERHAPS;
 	return is_proven ? TOTALS_PERHAPS : TOTALS_NO;
@@ -118,11 +133,11 @@ enum totals_verdict totals_judge_end(const struct totals *t, bool last,
 				     struct slice label)
 {
 	bool is_labelled = cell_is_total(label);
-	size_t numbers = 0, sums = 0;
+	size_t numbers = 0, sums = 0, exact = 0;
 	bool has_subtotals = false; /* among the records, as in a pivot table */
 
 	for (size_t i = 0; i < t->n; i++) {
-		bool is_number = false, fits = false;
+		bool is_number = false, fits = false, is_exact = false;
 
 		for (size_t k = 2 * i; k < 2 * i + 2; k++) {
 			double value =
@@ -135,20 +150,27 @@ enum totals_verdict totals_judge_end(const struct totals *t, bool last,
 			fits |= (is_labelled || fabs(value) > CHANCE_MAX) &&
 				is_near(t->sums[k].all - value, value,
 					is_labelled ? ROUNDING : EXACT);
+			is_exact |=
+				is_near(t->sums[k].all - value, value, EXACT);
 		}
 		numbers += is_number;
+		exact += is_exact;
 		sums += fits;
 	}
 	if (sums == 0 && is_labelled && has_subtotals && t->rows > 3)
+		return TOTALS_PERHAPS;
+	/* Several exact sums need either an empty label or one large figure;
+	 * with both, the row is certain. */
+	if (t->rows > 3 && exact > 1 && exact == numbers && !is_labelled &&
+	    (label.len == 0) != (sums != 0))
 		return TOTALS_PERHAPS;
 	if (sums == 0 || t->rows < 3)
 		return TOTALS_NO;
 	if (is_labelled || label.len == 0)
 		return is_labelled || sums == numbers ? TOTALS_YES
 						      : TOTALS_PERHAPS;
-	/* A record has its own number or date. */
 	return last && t->rows > 3 && 2 * sums >= numbers &&
-			       !cell_is_digit(*label.data)
+			       !is_identifier(label)
 		       ? TOTALS_PERHAPS
 		       : TOTALS_NO;
 }

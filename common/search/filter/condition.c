@@ -137,17 +137,30 @@ static void add_border(struct condition *c, bool is_end)
 	add(&c->undecided, border);
 }
 
-/* Amounts all have the same number of decimals; versions do not. */
-static void add_versions(struct condition *c, size_t last_digit)
+static struct key_spans *suspect(struct condition *c, enum suspicion kind,
+				 struct key_span other)
 {
-	struct slice text = extend(c, c->operand, "", 0);
-	char *digit = c->keys.data + c->keys.len - text.len + last_digit;
+	struct suspect *s = &c->suspects[c->nsuspects];
 
-	for (*digit = '1'; *digit <= '9'; ++*digit) {
+	assert(c->nsuspects < SUSPECTS_MAX);
+	c->nsuspects++;
+	*s = (struct suspect){.kind = kind, .other = other};
+	return &s->own;
+}
+
+/* Amounts all have the same number of decimals; versions do not. `major` ends
+ * with the point. */
+static void add_versions(struct condition *c, struct key_spans *own,
+			 struct slice major)
+{
+	struct slice text = extend(c, major, "1", 1);
+	char *digit = c->keys.data + c->keys.len - 1;
+
+	for (; *digit <= '9'; ++*digit) {
 		size_t at = c->keys.len;
 
 		(void)scalar_of_number(&c->keys, text);
-		add(&c->own, only(c, slice_from(buf_slice(&c->keys), at)));
+		add(own, only(c, slice_from(buf_slice(&c->keys), at)));
 	}
 }
 
@@ -155,38 +168,50 @@ static void make_number_equality(struct condition *c, const struct meanings *m)
 {
 	struct slice value = m->number.from;
 	struct slice codes = extend(c, value, (char[]){0, SPELLING_CODE}, 2);
+	const struct key_span equal = {value, codes};
 	struct decimal d;
 
-	add(&c->met, (struct key_span){value, codes});
+	add(&c->met, equal);
 	(void)scalar_parse_decimal(c->operand, &d);
 	if (d.first != NULL &&
 	    d.last - d.first + 1 -
 			    (memchr(d.first, '.', (size_t)(d.last - d.first)) !=
 			     NULL) >
 		    d.exponent) {
-		c->suspicion = SUSPECT_VERSION;
-		c->other = (struct key_span){only(c, value).to, codes};
+		struct key_spans *own =
+			suspect(c, SUSPECT_VERSION,
+				(struct key_span){only(c, value).to, codes});
+
 		if (d.last == c->operand.data + c->operand.len - 1 &&
 		    d.last != c->operand.data && d.last[-1] == '.')
-			add_versions(c, c->operand.len - 1);
+			add_versions(
+				c, own,
+				slice_of(c->operand.data, c->operand.len - 1));
 		else
-			add(&c->own, only(c, value));
+			add(own, only(c, value));
 	} else {
-		c->suspicion = SUSPECT_NOTATION;
-		add(&c->own, c->met.list[0]);
-		c->other = (struct key_span){codes, m->number.to};
+		add(suspect(c, SUSPECT_NOTATION,
+			    (struct key_span){codes, m->number.to}),
+		    equal);
 	}
 }
 
 /* The spans are added in their order. */
 static void make_equality(struct condition *c, const struct meanings *m)
 {
+	const struct key_span numbers =
+		types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE);
+	const struct key_span converted =
+		types_from(SCALAR_NEGATIVE, SCALAR_TIME);
 	struct slice spelling = scalar_spelling(m->string);
 	bool is_code = spelling.len != 0 && spelling.data[-1] == SPELLING_CODE;
 	size_t at = c->keys.len;
 
-	if (c->is_quoted) {
+	if (c->is_quoted || c->operand.len == 0) {
 		add(&c->met, only(c, m->string));
+		if (c->operand.len == 0) /* an import leaves such cells out */
+			add(suspect(c, SUSPECT_NOTATION, converted),
+			    c->met.list[0]);
 		return;
 	}
 	if (scalar_of_name(&c->keys, c->operand))
@@ -199,24 +224,18 @@ static void make_equality(struct condition *c, const struct meanings *m)
 	add_border(c, true);
 	if (is_code || c->type > SCALAR_TIME)
 		add(&c->met, only(c, m->string));
-	if (is_code) {
-		c->suspicion = SUSPECT_NOTATION;
-		add(&c->own, c->met.list[0]);
-		c->other = m->number;
-	} else if (m->number.from.len != 0 || c->is_time) {
+	if (is_code)
+		add(suspect(c, SUSPECT_NOTATION, m->number), c->met.list[0]);
+	else if (m->number.from.len != 0 || c->is_time)
 		add(&c->undecided, types_from(SCALAR_FIGURE, SCALAR_FIGURE));
-	}
-	if (c->type == SCALAR_TIME) { /* dates may be serial numbers */
-		c->suspicion = SUSPECT_NOTATION;
-		c->own = (struct key_spans){
-			1, {types_from(SCALAR_TIME, SCALAR_STRING)}};
-		c->other = types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE);
-	} else if (c->type == SCALAR_FIGURE && c->undecided.n == 0) {
-		c->suspicion = SUSPECT_NOTATION;
-		c->own = (struct key_spans){
-			1, {types_from(SCALAR_FIGURE, SCALAR_STRING)}};
-		c->other = types_from(SCALAR_NEGATIVE, SCALAR_TIME);
-	}
+	if (c->type == SCALAR_TIME) /* dates may be serial numbers */
+		add(suspect(c, SUSPECT_NOTATION, numbers),
+		    types_from(SCALAR_TIME, SCALAR_STRING));
+	else if (c->type == SCALAR_FIGURE && c->undecided.n == 0)
+		add(suspect(c, SUSPECT_NOTATION, converted),
+		    types_from(SCALAR_FIGURE, SCALAR_STRING));
+	else if (c->is_time && m->number.from.len != 0)
+		add(suspect(c, SUSPECT_YEAR, m->time), numbers);
 }
 
 /* All other values but the empty string. */
@@ -252,6 +271,24 @@ static void add_side(struct condition *c, struct key_span all,
 	add(&c->met, all);
 }
 
+/* 3.10 comes before 3.9 as a number, and after it as a version. */
+static void suspect_versions(struct condition *c)
+{
+	const char *point = memchr(c->operand.data, '.', c->operand.len);
+	struct slice major, tenth;
+	size_t at;
+
+	if (point == NULL || !isdigit((unsigned char)*c->operand.data))
+		return;
+	major = slice_of(c->operand.data,
+			 (size_t)(point + 1 - c->operand.data));
+	tenth = extend(c, major, "10", 2);
+	at = c->keys.len;
+	scalar_of_string(&c->keys, tenth, false);
+	tenth = slice_from(buf_slice(&c->keys), at);
+	add_versions(c, suspect(c, SUSPECT_VERSION, only(c, tenth)), major);
+}
+
 static void make_range(struct condition *c, const struct meanings *m)
 {
 	const struct key_span numbers =
@@ -261,10 +298,12 @@ static void make_range(struct condition *c, const struct meanings *m)
 		types_from(SCALAR_STRING, SCALAR_STRING);
 	bool is_number = m->number.from.len != 0;
 
-	if (is_number)
+	if (is_number) {
 		add_side(c, numbers, m->number);
-	else
+		suspect_versions(c);
+	} else {
 		add(&c->undecided, numbers);
+	}
 	if (c->is_time)
 		add_side(c, times, m->time);
 	else
@@ -301,8 +340,8 @@ int condition_init(struct condition *c, const struct scope *s,
 	c->last_name = member_last_name(w.path);
 	c->op = w.op;
 	c->is_quoted = w.operand.quote != 0;
-	if (w.operand.text.len == 0 && (w.op == WHERE_EQ || w.op == WHERE_NE))
-		c->op = w.op == WHERE_EQ ? WHERE_MISSING : WHERE_EXISTS;
+	if (w.operand.text.len == 0 && w.op == WHERE_NE)
+		c->op = WHERE_EXISTS;
 	if (c->op < WHERE_EQ)
 		return 0;
 	if (buf_reserve(&c->keys,
@@ -397,6 +436,12 @@ static enum truth decide(const struct condition *c, struct slice key,
 		text = slice_from(key, 1);
 	else if (text.len == 0)
 		text = is_string ? slice_of(json.data + 1, json.len - 2) : json;
+	/* The minute 09:30 is a period, and includes 09:30:15. */
+	if (c->op >= WHERE_LT && !c->is_quoted && text.len > c->operand.len &&
+	    text.data[c->operand.len] == ':' &&
+	    memchr(c->operand.data, ':', c->operand.len) != NULL &&
+	    notation_is_aligned(text, text))
+		text.len = c->operand.len;
 	if (c->op < WHERE_LT)
 		is_certain = slice_eq(text, c->operand) ||
 			     !((c->is_time && notation_is_date(text)) ||
@@ -416,7 +461,7 @@ static inline bool is_other_word(const struct condition *c, struct slice json)
 	const char *end = json.data + json.len - 1;
 
 	return c->op == WHERE_EQ && c->type == SCALAR_STRING &&
-	       c->suspicion == SUSPECT_NOTHING && *json.data == '"' &&
+	       c->nsuspects == 0 && *json.data == '"' &&
 	       !(json.len - 2 == c->operand.len &&
 		 bytes_equal(json.data + 1, c->operand.data, c->operand.len)) &&
 	       byte_scan(json.data + 1, end, json_is_quote_or_backslash) == end;
@@ -443,13 +488,24 @@ static enum truth test_pattern(const struct condition *c, struct slice json,
 	return matches == (c->op == WHERE_LIKE) ? TRUTH_YES : TRUTH_NO;
 }
 
+static void note_notation(struct condition *c, struct slice key)
+{
+	for (size_t i = 0; i < c->nsuspects; i++) {
+		struct suspect *s = &c->suspects[i];
+
+		s->has_own = s->has_own || spans_have(&s->own, key);
+		s->has_other |= span_has(s->other, key);
+	}
+}
+
 static enum truth test_value(struct condition *c, struct slice json,
 			     struct buf *room)
 {
 	struct slice key;
 
 	c->has_member = true;
-	if (json.len == 2 && *json.data == '"')
+	if (json.len == 2 && *json.data == '"' &&
+	    (c->op != WHERE_EQ || c->operand.len != 0))
 		return TRUTH_NO;
 	if (c->op < WHERE_EQ)
 		return TRUTH_YES;
@@ -462,10 +518,8 @@ static enum truth test_value(struct condition *c, struct slice json,
 	if (buf_failed(room))
 		return TRUTH_NO;
 	key = buf_slice(room);
-	if (!condition_is_settled(c)) {
-		c->has_own = c->has_own || spans_have(&c->own, key);
-		c->has_other |= span_has(c->other, key);
-	}
+	if (!condition_is_settled(c))
+		note_notation(c, key);
 	if (spans_have(&c->undecided, key))
 		return decide(c, key, json);
 	return spans_have(&c->met, key) ? TRUTH_YES : TRUTH_NO;
@@ -497,13 +551,23 @@ __attribute__((flatten)) static bool dismisses_value(void *arg,
 {
 	const struct glimpse *g = arg;
 	struct condition *c = g->condition;
-	bool had_own = c->has_own, had_other = c->has_other;
-	bool dismisses = test_value(c, json, g->room) == TRUTH_NO &&
-			 !buf_failed(g->room) && c->has_own == had_own &&
-			 c->has_other == had_other;
+	bool had_own[SUSPECTS_MAX], had_other[SUSPECTS_MAX], dismisses;
+	const size_t n = c->nsuspects;
 
-	c->has_own = had_own;
-	c->has_other = had_other;
+	for (size_t i = 0; i < n; i++) {
+		had_own[i] = c->suspects[i].has_own;
+		had_other[i] = c->suspects[i].has_other;
+	}
+	dismisses = test_value(c, json, g->room) == TRUTH_NO &&
+		    !buf_failed(g->room);
+	for (size_t i = 0; i < n; i++) {
+		struct suspect *s = &c->suspects[i];
+
+		dismisses &= s->has_own == had_own[i] &&
+			     s->has_other == had_other[i];
+		s->has_own = had_own[i];
+		s->has_other = had_other[i];
+	}
 	return dismisses;
 }
 
@@ -543,9 +607,54 @@ static int sees_span(const struct condition *c, const struct scope *s,
 	return MIN(r, 0);
 }
 
-int condition_conclude(struct condition *c, const struct scope *s)
+static const char *explain(const struct condition *c, enum suspicion kind)
+{
+	if (kind == SUSPECT_YEAR)
+		return "the member has numbers, and values like dates in that "
+		       "year; quote the value to find only the number, or use "
+		       "<= and >= to find both";
+	if (kind == SUSPECT_VERSION)
+		return c->op < WHERE_LT
+			       ? "the member has numbers with and without "
+				 "trailing zeros, like versions; quote the "
+				 "value to compare text"
+			       : "the member has numbers with and without "
+				 "trailing zeros, like versions; match "
+				 "versions "
+				 "with ~, or import amounts with --type";
+	if (c->operand.len == 0)
+		return "empty cells among numbers or dates are not stored; "
+		       "write ! and the member's name to find where it is "
+		       "missing";
+	if (c->type == SCALAR_TIME)
+		return "the member has numbers, and no dates";
+	return c->type == SCALAR_FIGURE
+		       ? "the member has plain numbers or ISO 8601 dates; "
+			 "write "
+			 "the value so, or quote it to compare text"
+		       : "the member has that number only with other leading "
+			 "zeros; write the value so, or quote it to compare "
+			 "text";
+}
+
+static int check_suspect(const struct condition *c, const struct scope *s,
+			 struct suspect *x)
 {
 	char shown[KEY_TEXT_MAX];
+	int r = s->scan == NULL ? sees_span(c, s, x->other, &x->has_other) : 0;
+
+	for (size_t i = 0;
+	     r == 0 && s->scan == NULL && x->has_other && i < x->own.n; i++)
+		r = sees_span(c, s, x->own.list[i], &x->has_own);
+	if (r != 0 || !x->has_other ||
+	    x->has_own == (x->kind == SUSPECT_NOTATION))
+		return r;
+	return err_set(KV_EDATA, "cannot decide '%s': %s",
+		       key_text(c->written, shown), explain(c, x->kind));
+}
+
+int condition_conclude(struct condition *c, const struct scope *s)
+{
 	int r = 0;
 
 	if (s->scan == NULL && !c->has_member) {
@@ -555,26 +664,7 @@ int condition_conclude(struct condition *c, const struct scope *s)
 	if (r < 0 || !c->has_member)
 		return r < 0 ? r : names_check(s, c->name);
 	r = 0;
-	if (s->scan == NULL && c->suspicion != SUSPECT_NOTHING)
-		r = sees_span(c, s, c->other, &c->has_other);
-	for (size_t i = 0;
-	     r == 0 && s->scan == NULL && c->has_other && i < c->own.n; i++)
-		r = sees_span(c, s, c->own.list[i], &c->has_own);
-	if (r != 0 || !c->has_other ||
-	    c->has_own != (c->suspicion == SUSPECT_VERSION))
-		return r;
-	return err_set(
-		KV_EDATA, "cannot decide '%s': %s", key_text(c->written, shown),
-		c->suspicion == SUSPECT_VERSION
-			? "the member has numbers with and without trailing "
-			  "zeros, like versions; quote the value to compare "
-			  "text, or use <= and >= to compare numbers"
-		: c->type == SCALAR_TIME
-			? "the member has numbers, and no dates"
-		: c->type == SCALAR_FIGURE
-			? "the member has plain numbers or ISO 8601 dates; "
-			  "write the value so, or quote it to compare text"
-			: "the member has that number only with other leading "
-			  "zeros; write the value so, or quote it to compare "
-			  "text");
+	for (size_t i = 0; r == 0 && i < c->nsuspects; i++)
+		r = check_suspect(c, s, &c->suspects[i]);
+	return r;
 }

@@ -21,11 +21,23 @@ struct key_spans {
 /* Ordered so that AND is the minimum, and OR the maximum. */
 enum truth { TRUTH_NO, TRUTH_UNKNOWN, TRUTH_YES };
 
-/* Equalities that no single value shows to be a mistake. */
+/* Conditions that no single value shows to be a mistake. */
 enum suspicion {
-	SUSPECT_NOTHING,
+	/* If there is a value in `other`, and none in `own`: */
 	SUSPECT_NOTATION, /* week=9, if a week is 09 and none is 9 */
-	SUSPECT_VERSION,  /* v=1.1, if there is 1.10, and one of 1.1 to 1.9 */
+	/* If there are values in both: */
+	SUSPECT_VERSION, /* v=1.1, if there is 1.10, and one of 1.1 to 1.9 */
+	SUSPECT_YEAR,	 /* code=4000, if there is 4000-01, and a number */
+};
+
+#define SUSPECTS_MAX 2u
+
+struct suspect {
+	enum suspicion kind;
+	/* The keys in another notation than the operand's, and in its own. */
+	struct key_span other;
+	struct key_spans own;
+	bool has_other, has_own;
 };
 
 struct condition {
@@ -40,13 +52,10 @@ struct condition {
 	int type; /* of the operand's key */
 	struct key_spans met, undecided;
 
-	/* The keys in another notation than the operand's, and in its own. */
-	enum suspicion suspicion;
-	struct key_span other;
-	struct key_spans own;
-
 	/* What the values that the query may see have shown. */
-	bool has_member, has_other, has_own;
+	bool has_member;
+	size_t nsuspects;
+	struct suspect suspects[SUSPECTS_MAX];
 
 	struct buf keys;
 };
@@ -69,9 +78,11 @@ bool condition_dismisses(struct condition *c, struct slice value,
 /* Whether further values cannot change condition_conclude(). */
 static inline bool condition_is_settled(const struct condition *c)
 {
-	return c->has_member &&
-	       (c->suspicion == SUSPECT_NOTHING ||
-		(c->suspicion == SUSPECT_NOTATION && c->has_own));
+	for (size_t i = 0; i < c->nsuspects; i++)
+		if (c->suspects[i].kind != SUSPECT_NOTATION ||
+		    !c->suspects[i].has_own)
+			return false;
+	return c->has_member;
 }
 
 /* Adds what a copy has seen of other values. */
@@ -79,8 +90,10 @@ static inline void condition_join(struct condition *c,
 				  const struct condition *copy)
 {
 	c->has_member |= copy->has_member;
-	c->has_other |= copy->has_other;
-	c->has_own |= copy->has_own;
+	for (size_t i = 0; i < c->nsuspects; i++) {
+		c->suspects[i].has_other |= copy->suspects[i].has_other;
+		c->suspects[i].has_own |= copy->suspects[i].has_own;
+	}
 }
 
 /* KV_EDATA, for TRUTH_UNKNOWN. */
@@ -88,7 +101,7 @@ int condition_refuse(const struct condition *c, struct slice key,
 		     struct slice culprit);
 
 /* After all values, or with an index at any time. KV_EDATA: the member is
- * misspelt, or the suspicion has come true. */
+ * misspelt, or a suspicion has come true. */
 MUST_CHECK int condition_conclude(struct condition *c, const struct scope *s);
 
 #endif

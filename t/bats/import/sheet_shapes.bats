@@ -69,6 +69,25 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	assert_equal "$(grep -c '"Zürich an' file)" 120000
 }
 
+sheet() { printf '%s\n' "$@" | kv-set --bulk --format csv -p s: --replace s:; }
+
+@test "a record with its own number or date is not dropped as a total" {
+	sheet id,title,price 1,Alien,9.99 2,Heat,14.99 '3,Total Recall,24.99'
+	assert_equal "$(kv-search --sum price)" 49.97
+	run -65 sheet day,payee,price 2026-01-01,a,20 2026-01-02,b,30 '2026-01-03,Total Energies,50'
+	assert_output --partial 'line 4 '
+}
+
+@test "exact sums are not stored as a record, whatever their label" {
+	run -65 sheet region,a,b 'All regions,157,600' N,100,200 S,50,300 W,7,100
+	assert_output --partial 'line 2 '
+	run -65 sheet day,a,b 2026-01-01,x,100.50 2026-01-02,y,50 2026-01-03,z,7 '3 rows,,157.50'
+	assert_output --partial 'line 5 '
+	run -65 sheet item,a,b x,2,10.50 y,7,1.25 z,1,3 ,10,14.75
+	assert_output --partial 'line 5 '
+	sheet item,a,b w,1,1 x,1,2 y,1,1 z,3,4
+}
+
 @test "repeated names get a suffix that no other column has" {
 	run -0 import --key id <<<$'id,x,x,x_2\n1,a,b,c'
 	assert_output --partial 'repeated names'

@@ -186,6 +186,38 @@ texts() {
 	done
 }
 
+check_notations() {
+	texts 4000 4000-01 4000-12 5000
+	refuses 'like dates in that year' -c -w x=4000
+	refuses 'like dates in that year' -c -w x!=4000
+	prints o:1 -w 'x="4000"'
+	prints o:4 -w x=5000
+	texts 2026-01 2026-12 2027-01
+	prints 2 -c -w x=2026
+	texts 3.9 3.10 3.12
+	refuses 'like versions' -c -w 'x>=3.10'
+	refuses 'like versions' -c -w 'x>3.9'
+	texts 3.90 3.10 3.12
+	prints o:1 -w 'x>3.5'
+	texts 10:00:00 09:00:00 09:30:15
+	prints 'o:1 o:3' -w 'x>=09:30'
+	prints 'o:2 o:3' -w 'x<=09:30'
+	texts '' paid
+	kv-set o:3 '{"y":1}'
+	kv-set o:4 'no JSON'
+	prints o:1 -w 'x=""'
+	prints o:1 -w x=
+	prints 'o:1 o:3 o:4' -w '!x'
+	refuses 'empty cells' -c -w 'y=""'
+}
+
+@test "a year, a version, a minute and the empty string find no other values" {
+	check_notations
+	unset KV_DIR
+	start_server --search o:
+	check_notations
+}
+
 @test "a prefix that the server does not index is refused" {
 	unset KV_DIR
 	start_server --search o:
