@@ -68,7 +68,7 @@ static int list(const struct job *job, const char *prefix)
 
 	out_init(&out, STDOUT_FILENO, "standard output");
 	if (r == 0)
-		r = job->json ? lock_list_jobs(db, names, LIST_JSON, &out)
+		r = job->json ? lock_list_jobs(db, names, LIST_JSON, 0, &out)
 			      : lock_list(db, names, &out.buf);
 	kv_close(db);
 	return program_end(&out, r);

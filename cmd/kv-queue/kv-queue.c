@@ -15,6 +15,8 @@
 #include "ops/job.h"
 #include "txn/name.h"
 
+#include <assert.h>
+
 #define USAGE                                                                 \
 	"usage: kv-queue add [options] PREFIX VALUE\n"                        \
 	"       kv-queue add --lines [options] PREFIX\n"                      \
@@ -79,8 +81,8 @@ static int list(const struct job *job, struct out *out)
 		r = lock_list_jobs(
 			db, job->holder.queue.prefix,
 			LIST_QUEUE | (job->json ? LIST_JSON : 0) |
-				(job->values ? LIST_VALUES : 0) |
-				(job->holder.queue.nested ? 0 : LIST_NAME),
+				(job->values ? LIST_VALUES : 0),
+			job->holder.queue.nested ? 0 : job->holder.queue.issued,
 			out);
 	kv_close(db);
 	return r;
@@ -106,7 +108,9 @@ static int await(const struct job *job, struct out *out)
 	kv_close(db);
 	return r != 0 ? r
 		      : wait_for_no_strings(&where, h->queue.prefix,
-					    !h->queue.nested, deadline_ms);
+					    h->queue.nested ? 0
+							    : h->queue.issued,
+					    deadline_ms);
 }
 
 static int retry(const struct job *job, struct out *out)
@@ -347,37 +351,52 @@ static int check_options(struct job *job, const struct subcommand *command,
 	return holder_check_options(&job->holder);
 }
 
+/* Whether the name and a separator are a queue with jobs. After a colon any key
+ * counts, but img-2026.txt is no sign of a queue img-. */
+static bool has_jobs_after(kv *db, struct slice name, char separator)
+{
+	char from[KV_KEY_MAX + 1];
+	const struct slice queue = slice_of(from, name.len + 1);
+	const struct request req = {
+		.op = OP_SCAN,
+		.has_range = true,
+		.range = {.prefix = queue, .limit = 1, .keys_only = true}};
+	struct reply reply;
+
+	assert(name.len < KV_KEY_MAX);
+	memcpy(from, name.data, name.len);
+	from[name.len] = separator;
+	return client_ask(db, &req, &reply) == 0 && reply.nitems != 0 &&
+	       (separator == ':' ||
+		name_trailing_digits(reply.items->key) >= SERIAL_DIGITS);
+}
+
 /* "mail" for the queue "mail:" would seem to be empty. A store that cannot be
  * read is left to the subcommand. */
-static int check_separator(const struct holder *h)
+static int examine_name(struct holder *h)
 {
-	struct request req = {.op = OP_SCAN,
-			      .has_range = true,
-			      .range = {.limit = 1, .keys_only = true}};
-	const char *name = h->queue.prefix.data;
+	const struct slice name = h->queue.prefix;
 	struct kv_options where = h->where;
-	struct buf bounds = {0};
 	struct reply reply;
 	kv *db = NULL;
 	int r = 0;
 
-	if (h->queue.nested || !name_is_bare(h->queue.prefix))
+	if (h->queue.nested || !name_is_bare(name) || name.len >= KV_KEY_MAX)
 		return 0;
 	where.server_only = false;
 	where.read_only = true;
-	buf_printf(&bounds, "%s:0%s::", name, name); /* ':' follows '9' */
-	if (buf_failed(&bounds))
-		return err_no_memory("the name of the queue");
-	req.range.from = slice_of(bounds.data, bounds.len / 2);
-	req.range.to = slice_from(buf_slice(&bounds), bounds.len / 2);
-	if (kv_open(&db, &where) == 0 && client_ask(db, &req, &reply) == 0 &&
-	    reply.nitems != 0)
-		r = err_set(KV_EUSAGE,
-			    "'%s' does not include the jobs of '%s:': write "
-			    "the colon, or add --nested for every key",
-			    name, name);
+	if (kv_open(&db, &where) != 0)
+		return 0;
+	if (client_ask(db, &(struct request){.op = OP_FLOOR}, &reply) == 0)
+		h->queue.issued = reply.count;
+	for (const char *c = ":/.-_"; r == 0 && *c != '\0'; c++)
+		if (has_jobs_after(db, name, *c))
+			r = err_set(KV_EUSAGE,
+				    "'%s' does not include the jobs of '%s%c': "
+				    "write the separator, or add --nested for "
+				    "every key",
+				    name.data, name.data, *c);
 	kv_close(db);
-	buf_release(&bounds);
 	return r;
 }
 
@@ -391,6 +410,7 @@ int main(int argc, char **argv)
 
 	program_begin();
 	holder_init(&job.holder, argv);
+	job.holder.queue.issued = ISSUED_UNKNOWN;
 	o.command = command != NULL ? command->name : NULL;
 	o.has_command = command != NULL;
 	add_options(&o, &job);
@@ -401,7 +421,7 @@ int main(int argc, char **argv)
 			"expected add, work, list, wait, cancel or retry"));
 	r = check_options(&job, command, &o);
 	if (r == 0 && command->run != add)
-		r = check_separator(&job.holder);
+		r = examine_name(&job.holder);
 	if (r != 0)
 		return program_fail(r);
 	if (command->run == NULL) {

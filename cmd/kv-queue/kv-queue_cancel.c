@@ -24,7 +24,8 @@ static int check_keys(const struct client_queue *queue, char *const *keys)
 		struct slice key = slice_str(*keys);
 
 		if (!slice_has_prefix(key, queue->prefix) ||
-		    (!queue->nested && !name_covers(queue->prefix, key)))
+		    (!queue->nested &&
+		     !name_covers(queue->prefix, key, queue->issued)))
 			return err_set(KV_EUSAGE,
 				       "'%s' is not a key of the queue '%s': "
 				       "give it as 'kv-queue list' prints it",

@@ -126,7 +126,7 @@ static bool has_job(const struct selection *s, struct slice prefix,
 		    struct slice key)
 {
 	return slice_has_prefix(key, prefix) &&
-	       (s->queue->nested || name_has_job(prefix, key));
+	       (s->queue->nested || name_has_job(prefix, key, ISSUED_UNKNOWN));
 }
 
 static int note_job(void *arg, const struct item *item)

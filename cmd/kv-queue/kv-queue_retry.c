@@ -192,7 +192,8 @@ static int add_scanned(void *arg, const struct item *item)
 	int r;
 
 	if (!item_is_last(item) ||
-	    (!t->queue->nested && !name_covers(t->queue->dead, item->key)))
+	    (!t->queue->nested &&
+	     !name_covers(t->queue->dead, item->key, t->queue->issued)))
 		return 0;
 	if (item->part)
 		r = err_set(KV_EDATA, "'%s' holds a collection, not a string",

@@ -15,6 +15,7 @@
 struct client_queue {
 	struct slice prefix;
 	bool nested;	      /* see job_options.nested */
+	uint64_t issued;      /* see name_covers() */
 	bool endless;	      /* no job is no end: others will come */
 	uint32_t limit;	      /* after this many failures; 0: never, */
 	struct slice dead;    /* a job moves to this prefix */

@@ -435,15 +435,26 @@ static const char *socket_path(const char *address)
 	return strncmp(address, ADDRESS_UNIX, len) == 0 ? address + len : NULL;
 }
 
+/* Has the value that we gave KV_ADDR or KV_DIR, as opposed to the user. */
+#define TOLD_VARIABLE "KV_PASSED_STORE"
+
+static bool is_set_by_user(const char *name)
+{
+	const char *value = from_environment(name);
+	const char *told = getenv(TOLD_VARIABLE);
+
+	return value != NULL && (told == NULL || strcmp(value, told) != 0);
+}
+
 int open_tell_others(const struct kv_options *o)
 {
+	bool is_chosen = is_set_by_user("KV_ADDR") || is_set_by_user("KV_DIR");
 	static const struct kv_options inherited;
 	const char *address, *dir;
 	char *text;
 	int r = 0;
 
-	if (from_environment("KV_ADDR") != NULL ||
-	    from_environment("KV_DIR") != NULL)
+	if (is_chosen)
 		o = &inherited;
 	if (autostart_is_used() && setenv(AUTOSTART_VARIABLE, "1", 1) != 0)
 		return err_sys(errno, "cannot set " AUTOSTART_VARIABLE);
@@ -456,6 +467,8 @@ int open_tell_others(const struct kv_options *o)
 	else
 		text = strdup(address);
 	if (text == NULL ||
+	    (is_chosen ? unsetenv(TOLD_VARIABLE)
+		       : setenv(TOLD_VARIABLE, text, 1)) != 0 ||
 	    setenv(dir != NULL ? "KV_DIR" : "KV_ADDR", text, 1) != 0 ||
 	    unsetenv(dir != NULL ? "KV_ADDR" : "KV_DIR") != 0)
 		r = err_sys(ENOMEM,

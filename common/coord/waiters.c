@@ -3,7 +3,7 @@
  */
 #include "coord/waiters.h"
 
-#include "txn/name.h"
+#include "ops/floor.h"
 
 #include "btree/index.h"
 
@@ -169,8 +169,8 @@ static void wake_prefixes(struct waiters *t, enum wait_kind kind,
 		struct slice other;
 		size_t n = 0;
 
-		if (q != NULL &&
-		    (kind == WAIT_PREFIX || name_has_job(key, changed))) {
+		if (q != NULL && (kind == WAIT_PREFIX ||
+				  name_has_job(key, changed, FLOOR_DEFAULT))) {
 			if (q->cursor != NULL)
 				job_cursor_mark(q->cursor, changed);
 			wake(t, q, mark);

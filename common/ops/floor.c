@@ -244,6 +244,19 @@ int op_floor(struct txn *t, const struct request *req, struct reply *reply)
 	return r;
 }
 
+uint64_t floor_issued(struct txn *t)
+{
+	struct reply reply = {.count = ISSUED_UNKNOWN};
+	struct txn_stats stats;
+	int r;
+
+	txn_stats(t, &stats);
+	r = stats.in_ceph ? 0 : op_floor(t, NULL, &reply);
+	if (r != 0)
+		t->failed = r;
+	return reply.count;
+}
+
 int floor_check_raise(const struct request *req)
 {
 	const struct rights *rights = req->rights;

@@ -56,6 +56,9 @@ uint64_t floor_token(struct txn *t, uint64_t version);
 /* reply.count is the floor for a dump of this store. */
 int op_floor(struct txn *t, const struct request *req, struct reply *reply);
 
+/* The same number; ISSUED_UNKNOWN in Ceph. Sets txn.failed on error. */
+uint64_t floor_issued(struct txn *t);
+
 /* Whether the client may raise the floor that far. KV_ETOOBIG, KV_EPERM. */
 int floor_check_raise(const struct request *req);
 

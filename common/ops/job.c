@@ -265,36 +265,46 @@ static bool is_unused(struct txn *t, struct slice key)
 	       job_find(t, key, &none, &item) == JOB_DELETED;
 }
 
-/* The dead-letter prefix and the rest of the job's name. If that key is taken,
- * a serial number follows, which no earlier move has used. */
-static int name_dead(struct txn *t, struct slice name,
-		     const struct job_state *s, struct slice *key)
+/* Appends a serial number, which no earlier write has used. If there is no room
+ * for it, it follows the first `prefix_len` bytes. */
+static int make_unique(struct txn *t, struct slice *key, size_t prefix_len)
 {
 	const size_t suffix = 1 + SERIAL_DIGITS;
-	size_t rest = name.len > s->queue_len ? name.len - s->queue_len : 0;
-	size_t len = s->dead.len + rest;
+	size_t len = key->len + suffix > KV_KEY_MAX || key_is_system(*key)
+			     ? prefix_len
+			     : key->len;
 	char *bytes = txn_alloc(t, len + suffix + 1);
 	uint64_t serial;
 	int r;
 
 	if (bytes == NULL)
 		return txn_no_memory();
-	memcpy(mempcpy(bytes, s->dead.data, s->dead.len),
-	       name.data + name.len - rest, rest);
-	*key = slice_of(bytes, len);
-	if (is_unused(t, *key))
-		return t->failed;
-	if (len + suffix > KV_KEY_MAX || key_is_system(*key))
-		len = s->dead.len;
 	r = floor_issue(t, &serial);
 	if (r != 0)
 		return r;
-	snprintf(bytes + len, suffix + 1, ".%0*" PRIu64, (int)SERIAL_DIGITS,
-		 serial);
+	snprintf(mempcpy(bytes, key->data, len), suffix + 1, ".%0*" PRIu64,
+		 (int)SERIAL_DIGITS, serial);
 	*key = slice_of(bytes, len + suffix);
 	return is_unused(t, *key)
 		       ? t->failed
-		       : err_set(KV_ECONDITION, "the dead-letter key exists");
+		       : err_set(KV_ECONDITION,
+				 "the key for a dead letter or result exists");
+}
+
+/* The dead-letter prefix and the rest of the job's name, made unique. */
+static int name_dead(struct txn *t, struct slice name,
+		     const struct job_state *s, struct slice *key)
+{
+	size_t rest = name.len > s->queue_len ? name.len - s->queue_len : 0;
+	char *bytes = txn_alloc(t, s->dead.len + rest);
+
+	if (bytes == NULL)
+		return txn_no_memory();
+	memcpy(mempcpy(bytes, s->dead.data, s->dead.len),
+	       name.data + name.len - rest, rest);
+	*key = slice_of(bytes, s->dead.len + rest);
+	return is_unused(t, *key) ? t->failed
+				  : make_unique(t, key, s->dead.len);
 }
 
 int job_move(struct txn *t, struct slice name, const struct job_state *s,
@@ -379,11 +389,26 @@ static struct slice describe_end(struct txn *t, const struct request *req,
 	return value;
 }
 
+/* A damaged value is of no use to anybody. */
+static bool may_replace(struct txn *t, const struct change *result)
+{
+	const struct job_state none = {0};
+	struct item old = {0};
+	enum job_match match = job_find(t, result->key, &none, &old);
+
+	if (item_is_collection(&old))
+		return false;
+	return match == JOB_DELETED || match == JOB_DAMAGED ||
+	       job_results_share_key(txn_read_at(t, &old, 0, KV_VALUE_MAX),
+				     result->value);
+}
+
 int job_store_result(struct txn *t, const struct request *req,
-		     const struct job_state *s, const struct item *job,
+		     struct job_state *s, const struct item *job,
 		     const struct lock_facts *lock)
 {
 	struct change result = {.key = s->result, .value = req->job.result};
+	int r = 0;
 
 	if (result.key.len == 0)
 		return 0;
@@ -392,7 +417,10 @@ int job_store_result(struct txn *t, const struct request *req,
 	else if (req->rights != NULL &&
 		 !rights_allow(req->rights, RIGHT_WRITE, result.key))
 		return rights_refuse(req->rights, RIGHT_WRITE, result.key);
-	return store(t, &result, false);
+	if (!may_replace(t, &result))
+		r = make_unique(t, &result.key, KV_KEY_MAX - 1 - SERIAL_DIGITS);
+	s->result = result.key;
+	return r != 0 ? r : store(t, &result, false);
 }
 
 int job_cancel(struct txn *t, struct slice name, uint64_t *cancelled)

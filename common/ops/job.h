@@ -86,10 +86,11 @@ int job_name_result(struct txn *t, const struct request *take,
 
 /* For a job that leaves its queue in this transaction: stores its result, if
  * the state names one. That is the request's, or else has what is known here.
- * `lock` is that of the attempt, or empty. KV_EPERM. */
+ * `lock` is that of the attempt, or empty. If another job's result or other
+ * data has that key, the state's gets a serial number. KV_EPERM. */
 struct lock_facts;
 int job_store_result(struct txn *t, const struct request *req,
-		     const struct job_state *s, const struct item *job,
+		     struct job_state *s, const struct item *job,
 		     const struct lock_facts *lock);
 
 /* Deletes the job, and the state of its running attempt. Counts it if there was

@@ -139,6 +139,17 @@ static bool is_string(struct slice value)
 	return value.len != 0 && value.data[0] == '"';
 }
 
+bool job_results_share_key(struct slice a, struct slice b)
+{
+	struct slice of_a[MEMBERS] = {0}, of_b[MEMBERS] = {0};
+
+	if (a.len == 0 || b.len == 0)
+		return false;
+	find_members(a, of_a);
+	find_members(b, of_b);
+	return is_string(of_a[KEY]) && slice_eq(of_a[KEY], of_b[KEY]);
+}
+
 bool job_result_succeeded(struct slice value, struct job_success *success)
 {
 	struct slice found[MEMBERS] = {0};

@@ -34,6 +34,9 @@ static inline XXH128_hash_t job_digest(struct slice job)
 	return XXH3_128bits(job.data, job.len);
 }
 
+/* Whether both values are results of jobs with one key. */
+bool job_results_share_key(struct slice a, struct slice b);
+
 struct job_success {
 	struct slice key;
 	XXH128_hash_t digest;

@@ -283,7 +283,7 @@ static int delete_done(struct txn *t, const struct request *req,
 
 /* Makes the job a dead letter, and stores its result. */
 static int give_up(struct txn *t, const struct request *req,
-		   const struct job_state *s, const struct item *job,
+		   struct job_state *s, const struct item *job,
 		   const struct lock_facts *lock, struct job_outcome *out)
 {
 	int r;
@@ -456,6 +456,7 @@ struct choice {
 	struct slice lock; /* of the last job that was examined */
 	uint64_t token;	   /* 0: it was free */
 	uint64_t passed, limit;
+	uint64_t issued;   /* see name_covers(); 0: not read yet */
 	uint64_t unusable; /* among those passed: other keys, damaged jobs */
 	struct slice
 		skip; /* a probe continues after the keys with this prefix */
@@ -510,9 +511,18 @@ static bool pass_damaged(struct choice *c, bool lock_is_damaged)
 	return pass_unusable(c);
 }
 
-static bool is_foreign(const struct choice *c, struct slice key)
+/* Few keys need the store's own floor. */
+static bool is_foreign(struct choice *c, struct slice key)
 {
-	return !c->req->job.nested && !name_has_job(c->req->range.prefix, key);
+	struct slice queue = c->req->range.prefix;
+
+	if (c->req->job.nested || name_has_job(queue, key, ISSUED_UNKNOWN))
+		return false;
+	if (!name_has_job(queue, key, FLOOR_DEFAULT))
+		return true;
+	if (c->issued == 0)
+		c->issued = floor_issued(c->t);
+	return !name_has_job(queue, key, c->issued);
 }
 
 /* Whether to look further. */
@@ -683,13 +693,16 @@ int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 	return r;
 }
 
-/* Counts an attempt, unless the take is a repeated one. A job that has already
- * failed too often is not handed out: reply.nitems becomes 0. */
+/* Counts an attempt, unless the take is a repeated one. A job that could not be
+ * moved after its last attempt is not handed out: reply.nitems becomes 0. Under
+ * a new limit, a job gets one more attempt, so that a worker reports its end.
+ */
 static int begin_attempt(struct txn *t, const struct request *req,
 			 const struct choice *c, struct reply *reply)
 {
 	const struct item *job = reply->items;
 	struct job_state s;
+	bool was_spent;
 	int r;
 
 	if (!get_state(t, req, c->job, &s) || s.version != job->version)
@@ -698,13 +711,14 @@ static int begin_attempt(struct txn *t, const struct request *req,
 	reply->job.attempts = s.attempts;
 	if (t->failed != 0 || (c->token != 0 && s.running))
 		return t->failed;
+	was_spent = job_is_spent(&s);
 	s.tries = req->job.tries;
 	s.dead = req->job.dead;
 	s.queue_len = (uint32_t)req->range.prefix.len;
 	r = job_name_result(t, req, c->job, &s);
 	if (r != 0)
 		return r;
-	if (c->token != 0 || !job_is_spent(&s)) {
+	if (c->token != 0 || !was_spent || !job_is_spent(&s)) {
 		s.running = true;
 		s.attempts += s.attempts != UINT32_MAX;
 		reply->job.attempts = s.attempts;

@@ -81,7 +81,16 @@ static struct slice without_serials(struct slice s)
 	return s;
 }
 
-bool name_covers(struct slice name, struct slice key)
+static bool is_issued(const char digits[SERIAL_DIGITS], uint64_t issued)
+{
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < SERIAL_DIGITS; i++)
+		n = (10 * n) + (uint64_t)(digits[i] - '0');
+	return n <= issued;
+}
+
+bool name_covers(struct slice name, struct slice key, uint64_t issued)
 {
 	struct slice rest;
 
@@ -90,30 +99,33 @@ bool name_covers(struct slice name, struct slice key)
 		return true;
 	rest = without_dead_serials(slice_from(key, name.len));
 	return without_serials(rest).len == 0 ||
-	       (rest.len < SERIAL_DIGITS &&
-		name_trailing_digits(rest) == rest.len);
+	       (name_trailing_digits(rest) == rest.len &&
+		(rest.len < SERIAL_DIGITS ||
+		 !is_issued(rest.data + rest.len - SERIAL_DIGITS, issued)));
 }
 
 /* A serial number starts with 0 until the store is restored from a dump. Then
  * it resembles a time in microseconds, so the separator has to match as well.
  */
-static bool is_nested(struct slice queue, struct slice rest)
+static bool is_nested(struct slice queue, struct slice rest, uint64_t issued)
 {
 	struct slice job = without_dead_serials(rest), stem;
+	const char *serial;
 
 	if (last_byte(queue) == '.' && name_trailing_digits(job) == 0)
 		job = rest; /* the dot was a separator */
 	stem = without_serials(job);
+	serial = job.data + job.len - name_trailing_digits(job);
 	return stem.len != 0 && stem.len != job.len && !name_is_bare(stem) &&
-	       (last_byte(stem) == last_byte(queue) ||
-		job.data[job.len - name_trailing_digits(job)] == '0');
+	       (last_byte(stem) == last_byte(queue) || *serial == '0') &&
+	       is_issued(serial, issued);
 }
 
-bool name_has_job(struct slice queue, struct slice key)
+bool name_has_job(struct slice queue, struct slice key, uint64_t issued)
 {
 	if (name_is_bare(queue) || queue.len == 0)
-		return name_covers(queue, key);
-	return !is_nested(queue, slice_from(key, queue.len));
+		return name_covers(queue, key, issued);
+	return !is_nested(queue, slice_from(key, queue.len), issued);
 }
 
 struct slice name_foreign_range(struct slice queue, struct slice key)

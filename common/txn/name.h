@@ -14,6 +14,8 @@
 
 #include "base/slice.h"
 
+#include <stdint.h>
+
 /* The length of the serial number at the end of a generated key. */
 #define SERIAL_DIGITS 16u
 
@@ -22,12 +24,14 @@
 
 bool name_is_bare(struct slice name);
 
-/* `key` begins with `name` in all of these. */
-bool name_covers(struct slice name, struct slice key);
+/* `key` begins with `name` in all of these. `issued` is the store's token floor
+ * (ops/floor.h): a higher number, such as a time, is no serial number. */
+#define ISSUED_UNKNOWN UINT64_MAX
+bool name_covers(struct slice name, struct slice key, uint64_t issued);
 
 /* Whether a worker on the queue runs the key: the name covers it, and it is no
  * generated key of a nested queue, as print:colour:SERIAL is in print:. */
-bool name_has_job(struct slice queue, struct slice key);
+bool name_has_job(struct slice queue, struct slice key, uint64_t issued);
 
 /* For a key that is no job: a prefix of it whose keys a scan can skip, because
  * they are numbered alike or have another name. Empty if there is none. */

@@ -16,7 +16,7 @@ int replace_check_key(const char *prefix, struct slice key)
 		return err_set(
 			KV_EDATA,
 			"the key does not begin with the --replace prefix");
-	if (name_covers(name, key))
+	if (name_covers(name, key, ISSUED_UNKNOWN))
 		return 0;
 	return err_set(KV_EUSAGE,
 		       "a --replace name without a separator covers only "

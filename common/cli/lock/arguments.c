@@ -28,7 +28,10 @@
 /* From here on, braces are for find or xargs, which names and then uses them.
  */
 #define FIND_EXEC "(^| )-(exec|ok)(dir)? "
-#define OWN_BRACES FIND_EXEC "|(^| )-[[:alnum:]]*I *['\"]?\\{\\}.*\\{\\}"
+#define OWN_BRACES                                             \
+	FIND_EXEC "|(^| )-[[:alnum:]]*I *['\"]?\\{\\}.*\\{\\}" \
+		  "|xargs (.* )?(-i|--replace)"
+#define URL "^[[:alpha:]]+://"
 #define SCRIPT_OPTION "^(-[[:alpha:]]*c[eux]*|--command)$"
 #define PARAMETER_LOOP "(^|[; ])for [[:alnum:]_]+ *(;|do )"
 #define PARAMETER "(^|[^\\\\])\\$\\{?"
@@ -172,6 +175,8 @@ static int check_word(const struct each *each, const char *word,
 	if (mark == each->placeholder && strcmp(mark, "{}") == 0 &&
 	    find("\\{(\\.|/|/\\.)\\}", word) != NULL)
 		return refuse(word, "-I replaces only {}: write --arg instead");
+	if (role == WORD_AFTER_C && find(URL, word) != NULL)
+		role = WORD_PLAIN; /* wget -c */
 	while (*rest != '\0') {
 		size_t len = match(each, rest, &job);
 

@@ -21,6 +21,7 @@
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define STREAMS 2U
@@ -78,7 +79,7 @@ static void close_end(int *fd)
 static void fail(struct capture *c, struct captured_stream *s, int code)
 {
 	close_end(&s->pipe[0]);
-	if (c->done || c->failed != 0)
+	if (c->failed != 0)
 		return;
 	c->failed = code;
 	c->broken = s->out.broken;
@@ -125,15 +126,9 @@ static size_t whole_lines(const char *data, size_t len)
 static void print(struct capture *c, struct captured_stream *s,
 		  struct slice bytes)
 {
-	bool is_late = c->mode == CAPTURE_GROUP && c->done;
-
-	if (is_late)
-		printing_lock(c->printing);
 	check(c, s, out_put(&s->out, bytes.data, bytes.len));
 	if (!s->out.holds)
 		check(c, s, out_flush(&s->out));
-	if (is_late)
-		pthread_mutex_unlock(c->printing);
 }
 
 /* Returns how many bytes it has read, at most `max`. */
@@ -147,7 +142,7 @@ static size_t copy_block(struct capture *c, struct captured_stream *s,
 		close_end(&s->pipe[0]);
 		return 0;
 	}
-	if (c->keep != 0 && !c->done)
+	if (c->keep != 0)
 		keep_tail(c, s, slice_of(block, (size_t)n));
 	if (c->mode != CAPTURE_HOLD)
 		print(c, s, slice_of(block, (size_t)n));
@@ -203,6 +198,53 @@ static void print_rest(struct capture *c)
 		pthread_mutex_unlock(c->printing);
 }
 
+/* After fork(), so it is async-signal-safe. */
+static _Noreturn void forward(int from, int to)
+{
+	char block[BLOCK];
+	sigset_t none;
+	ssize_t n;
+
+	dup2(from, STDIN_FILENO);
+	dup2(to, STDOUT_FILENO);
+	closefrom(STDERR_FILENO);
+	for (int sig = 1; sig < NSIG; sig++)
+		(void)signal(sig, SIG_DFL);
+	sigemptyset(&none);
+	pthread_sigmask(SIG_SETMASK, &none, NULL);
+	while ((n = read(STDIN_FILENO, block, sizeof(block))) > 0 &&
+	       write(STDOUT_FILENO, block, (size_t)n) == n)
+		;
+	_exit(0);
+}
+
+/* A daemon may write after we have exited, so an orphan reads its pipe. */
+static void leave_to_orphan(struct capture *c, struct captured_stream *s)
+{
+	pid_t pid = _Fork();
+
+	if (pid == 0) {
+		if (_Fork() == 0)
+			forward(s->pipe[0], s->out.fd);
+		_exit(0);
+	}
+	if (pid < 0)
+		fail(c, s,
+		     err_sys(errno, "cannot pass on the command's output"));
+	else
+		waitpid(pid, NULL, 0);
+	s->truncated = true;
+	close_end(&s->pipe[0]);
+}
+
+/* A pipe without writers is at its end, however late that is seen. */
+static bool has_writers(const struct captured_stream *s)
+{
+	struct pollfd p = {.fd = s->pipe[0], .events = POLLIN};
+
+	return p.fd >= 0 && (poll(&p, 1, 0) <= 0 || p.revents != POLLHUP);
+}
+
 static void *copy(void *arg)
 {
 	struct capture *c = arg;
@@ -217,9 +259,11 @@ static void *copy(void *arg)
 	for (size_t i = 0; i < STREAMS; i++)
 		copy_unread(c, &c->streams[i]);
 	print_rest(c);
+	for (size_t i = 0; i < STREAMS; i++)
+		if (has_writers(&c->streams[i]))
+			leave_to_orphan(c, &c->streams[i]);
 	c->done = true;
 	kill(getpid(), SIGCHLD);
-	copy_until(c, UINT64_MAX, -1);
 	capture_free(c);
 	return NULL;
 }

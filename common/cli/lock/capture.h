@@ -3,8 +3,8 @@
  *
  * A thread copies it, so that a slow reader of our own output holds up the
  * command, but not the renewal of its lease. The thread raises SIGCHLD when it
- * is done. It then passes on what the command's daemons write, until they close
- * the pipes.
+ * is done. A process then passes on what the command's daemons write, until
+ * they close the pipes.
  */
 #ifndef CLI_LOCK_CAPTURE_H
 #define CLI_LOCK_CAPTURE_H

@@ -404,9 +404,8 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 
 		if (r != 0)
 			return give_up(each, command, r);
-		tally->would_halt[each->number] =
-			each->halts &&
-			(!each->has_tries || q->tries + 1 >= q->limit);
+		tally->is_last[each->number] =
+			q->limit != 0 && q->tries + 1 >= q->limit;
 		tally->ran = tally->busy[each->number] = true;
 		goes_on = work(each, db, guard, command, &status);
 		capture_free(command->capture);

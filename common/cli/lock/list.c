@@ -257,6 +257,7 @@ struct job_listing {
 	unsigned flags;
 	struct slice prefix;
 	int result; /* becomes 0 with the first line, or the damage */
+	uint64_t issued;
 };
 
 #define FACTS_MAX 64u
@@ -293,7 +294,7 @@ static void print_job(struct job_listing *l, struct item job,
 	const struct item *item = &job;
 	char facts[FACTS_MAX];
 
-	if (l->flags & LIST_NAME && !name_covers(l->prefix, job.key))
+	if (l->issued != 0 && !name_covers(l->prefix, job.key, l->issued))
 		return;
 	if (l->flags & LIST_QUEUE && is_add_lock(job.key))
 		return;
@@ -345,14 +346,15 @@ static int print_jobs(struct job_listing *l, const struct item *items, size_t n)
 	return out_step(l->out);
 }
 
-int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, struct out *out)
+int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, uint64_t issued,
+		   struct out *out)
 {
 	struct request req = {
 		.op = OP_LOCKS,
 		.range.prefix = prefix,
 		.job.action = JOB_LIST,
 	};
-	struct job_listing l = {db, out, flags, prefix, KV_ENOTFOUND};
+	struct job_listing l = {db, out, flags, prefix, KV_ENOTFOUND, issued};
 	struct arena memory = {0};
 	struct reply reply, page;
 	int r = 0;

@@ -35,7 +35,8 @@ static int count_job(void *arg, const struct item *item)
 {
 	struct job_count *c = arg;
 
-	c->n += c->queue->nested || name_has_job(c->queue->prefix, item->key);
+	c->n += c->queue->nested ||
+		name_has_job(c->queue->prefix, item->key, c->queue->issued);
 	return 0;
 }
 

@@ -118,9 +118,9 @@ struct tally {
 	_Atomic bool complained; /* about an error that each of them gets */
 	_Atomic bool told;	 /* `why` is set */
 	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
-	_Atomic bool busy[WORKERS_MAX];	      /* by worker: it has a job */
-	_Atomic bool would_halt[WORKERS_MAX]; /* if that kills the worker */
-	pthread_mutex_t printing;	      /* for --group */
+	_Atomic bool busy[WORKERS_MAX];	   /* by worker: it has a job */
+	_Atomic bool is_last[WORKERS_MAX]; /* that attempt */
+	pthread_mutex_t printing;	   /* for --group */
 };
 
 struct each {
@@ -202,19 +202,14 @@ int lock_list_open(kv **db, const struct kv_options *where);
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
 
-/* LIST_NAME: only the keys that name_covers() accepts. LIST_QUEUE: not the lock
- * of "add --new". */
-enum list_flag {
-	LIST_JSON = 1,
-	LIST_VALUES = 2,
-	LIST_NAME = 4,
-	LIST_QUEUE = 8
-};
+/* LIST_QUEUE: not the lock of "add --new". */
+enum list_flag { LIST_JSON = 1, LIST_VALUES = 2, LIST_QUEUE = 4 };
 
 /* Writes a JSON object for each such lock and job; or a line with its key,
- * state, attempts and last exit status. Errors as above. */
+ * state, attempts and last exit status. Unless `issued` is 0, only the keys
+ * that name_covers(). Errors as above. */
 struct out;
-int lock_list_jobs(kv *db, struct slice prefix, unsigned flags,
+int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, uint64_t issued,
 		   struct out *out);
 
 #endif

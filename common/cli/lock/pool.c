@@ -110,7 +110,8 @@ static void on_exit_of(struct pool *p, unsigned number, int status)
 	p->alive--;
 	if (WIFSIGNALED(status) && was_busy && !tally->draining &&
 	    !sigismember(&p->handled, WTERMSIG(status))) {
-		bool halts = tally->would_halt[number];
+		bool is_last = tally->is_last[number];
+		bool halts = p->each->halts && (!p->each->has_tries || is_last);
 
 		fprintf(stderr,
 			"%s: a worker was killed by signal %d during a job%s\n",
@@ -118,6 +119,7 @@ static void on_exit_of(struct pool *p, unsigned number, int status)
 			halts ? "" : ": starting another");
 		tally->failed = code;
 		tally->failures++;
+		tally->given_up += is_last;
 		if (halts)
 			drain(p, EXIT_FAILURE);
 		else

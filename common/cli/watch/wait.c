@@ -31,7 +31,7 @@ struct key_wait {
 	kv *db;
 	struct slice key;
 	bool drains;	  /* `key` is a prefix, which is to have no strings */
-	bool is_name;	  /* only the keys that it covers count */
+	uint64_t issued;  /* not 0: only the keys that it covers count */
 	bool has_changed; /* since the last read */
 	uint64_t deadline_ms;
 	unsigned timeout_ms;
@@ -68,8 +68,9 @@ static int look_for_strings(const struct key_wait *w)
 		for (size_t i = 0; i < reply.nitems; i++)
 			found |= item_summary(&reply.items[i]).type ==
 					 TYPE_STRING &&
-				 (!w->is_name ||
-				  name_covers(w->key, reply.items[i].key));
+				 (w->issued == 0 ||
+				  name_covers(w->key, reply.items[i].key,
+					      w->issued));
 		if (found || reply.cursor.len == 0)
 			break;
 		buf_clear(&cursor);
@@ -193,11 +194,11 @@ int wait_for_key(const struct kv_options *where, struct slice key,
 }
 
 int wait_for_no_strings(const struct kv_options *where, struct slice prefix,
-			bool is_name, uint64_t deadline_ms)
+			uint64_t issued, uint64_t deadline_ms)
 {
 	int r = await(where, (struct key_wait){.key = prefix,
 					       .drains = true,
-					       .is_name = is_name,
+					       .issued = issued,
 					       .deadline_ms = deadline_ms});
 
 	if (r == 0)

@@ -36,10 +36,10 @@ int follow_changes(const struct kv_options *where, const struct follow_job *job,
  * clock. A store that is unavailable is tried until then. */
 int wait_for_key(const struct kv_options *where, struct slice key,
 		 uint64_t deadline_ms);
-/* The same until no key with the prefix holds a string; with `is_name`, none
- * that name_covers(). KV_ECONDITION: some still do. */
+/* The same until no key with the prefix holds a string; unless `issued` is 0,
+ * none that name_covers(). KV_ECONDITION: some still do. */
 int wait_for_no_strings(const struct kv_options *where, struct slice prefix,
-			bool is_name, uint64_t deadline_ms);
+			uint64_t issued, uint64_t deadline_ms);
 
 /* ---- handler.c ---- */
 

@@ -121,3 +121,7 @@ is_new() { [ "$(kv-cache short echo new)" = new ]; }
 	run -2 kv-cache k --ttl 1 true
 	[ ! -e s ]
 }
+
+@test "a lock that has the key's name does not hold it up" {
+	assert_equal "$(kv-lock report kv-cache report echo filled)" filled
+}

@@ -28,6 +28,21 @@ jobs_stay_apart() {
 	done
 }
 
+@test "a time in a job's key is not taken for a nested queue's serial number" {
+	start_server
+	for _ in fresh restored; do
+		kv-set "mail:ada:$(date -d tomorrow +%s%6N)" micro
+		kv-set job1798562729000000000 nano
+		kv-queue add mail:bulk: inner
+		kv-queue add job1 other
+		assert_equal "$(kv-queue list job | cut -f 1)" job1798562729000000000
+		run -1 kv-queue wait -n job
+		assert_equal "$(kv-queue work --arg mail: echo)" micro
+		assert_equal "$(kv-queue work --arg job echo)" nano
+		kv-get --dump | kv-set --bulk --format dump
+	done
+}
+
 @test "a job goes after named jobs without extending their names" {
 	export KV_DIR=s
 	kv-set q:17 named
@@ -70,7 +85,7 @@ jobs_stay_apart() {
 
 @test "a bare name leaves its neighbours alone" {
 	export KV_DIR=s
-	printf '%s\tkeep\n' jobs-config jobs:a jobsite dead:jobs-old | kv-set --bulk
+	printf '%s\tkeep\n' jobs-config jobs.bak jobsite dead:jobs-old | kv-set --bulk
 	kv-queue add jobs2 keep
 	kv-set jobs7 numbered
 	kv-queue add jobs added
@@ -128,7 +143,7 @@ jobs_stay_apart() {
 	assert_equal "$(await_fifo got)" 'plain b'
 }
 
-@test "a name whose colon was forgotten is refused" {
+@test "a name whose separator was forgotten is refused" {
 	export KV_DIR=s
 	kv-queue add mail: job
 	for command in 'wait -n mail' 'list mail' 'work mail cat'; do
@@ -136,6 +151,12 @@ jobs_stay_apart() {
 		run -2 kv-queue $command
 		assert_output --partial "'mail:'"
 	done
-	kv-set post:config 1
-	kv-queue wait -n post
+	kv-set post:ada x
+	for queue in sms/ img- print:colour:; do kv-queue add $queue x; done
+	for name in post sms img print; do
+		run -2 kv-queue wait -n $name
+		assert_output --partial 'write the separator'
+	done
+	kv-set doc-2026.txt x
+	kv-queue wait -n doc
 }

@@ -254,7 +254,7 @@ dead:2 ready 0 0 null true'
 	start_server
 	seq -f $'job:%02.0f\tx' 20 | kv-set --bulk
 	run -127 kv-queue work -P 3 --tries 1 --dead dead: job: ./nothing
-	run -0 kv-queue work -P 2 --tries 1 --dead dead: job: sh -c '
+	run -1 kv-queue work -P 2 --tries 1 --dead dead: job: sh -c '
 		case $KV_KEY in job:0[1-4]) kill -9 $PPID;; *) echo "$KV_KEY" >>log; esac'
 	assert_output --partial 'killed by signal 9 during a job'
 	run -0 diff <(seq -f 'job:%02.0f' 5 20) <(sort log)

@@ -110,17 +110,6 @@ exists() { kv-get "$1" >/dev/null; }
 	run -1 kv-get done:a
 }
 
-@test "a job that is over its limit gets a result without being run" {
-	unset KV_DIR
-	start_server
-	kv-set r:a x
-	talk '{"op":"take","prefix":"r:","value":"w","ttl":60}' \
-		'{"op":"unlock","key":"r:a","value":"w","status":3,"ttl":0.001}' >/dev/null
-	run -1 kv-queue work --tries 1 --results done: r: touch never
-	[ ! -e never ]
-	has done:a '.status == 3 and .started == null and .attempts == 1'
-}
-
 @test "the results prefix may not overlap, and needs the right to write" {
 	unset KV_DIR
 	for prefix in q q:x '' dead: dead:q:x; do
@@ -488,4 +477,61 @@ add_at_once() {
 		q:c) sleep 600 ;;
 		esac'
 	kill "$(cat daemon)"
+}
+
+@test "a result overwrites neither that of another queue nor other data" {
+	kv-set up:a x
+	kv-set thumb:a x
+	kv-set thumb:b x
+	kv-set done:b mine
+	kv-queue work --results done: up: true
+	run -1 kv-queue work --tries 1 --results done: thumb: false
+	assert_equal "$(kv-search -p done: -w 'status!=0' --columns key | xargs)" 'thumb:a thumb:b'
+	kv-queue retry thumb:
+	assert_equal "$(kv-get -k -p done: | xargs)" 'done:a done:b'
+	assert_equal "$(kv-get done:b)" mine
+	kv-set up:a again
+	kv-queue work --results done: up: true
+	has done:a '.job == "again"'
+}
+
+@test "a job that failed before there was a limit runs before it is given up" {
+	kv-set q:a x
+	for _ in 1 2; do run -1 kv-queue work --halt --backoff 0.01,0.01 q: false; done
+	run -1 kv-queue work --tries 1 --results done: q: false
+	assert_output --partial "moved to 'dead:q:a' after attempt 3"
+	has done:a '.status == 1 and .attempts == 3'
+}
+
+@test "a worker that is killed in a job's last attempt makes the status 1" {
+	printf '%s\n' a b | kv-queue add --lines q:
+	run -1 kv-queue work -P 2 --arg --tries 1 q: \
+		sh -c '[ "$1" = b ] || kill -9 $(ps -o ppid= -p $PPID)' sh
+	eventually kv-queue list dead:q:
+}
+
+@test "what a job's child prints after the worker has exited still arrives" {
+	kv-set q:a x
+	kv-queue work --group --results done: q: sh -c '(read -r _ <go; echo late) &' >out 3>&-
+	has done:a .truncated
+	echo >go
+	eventually grep -x late out
+}
+
+@test "a worker inside a lock passes its own store to the jobs" {
+	unset KV_DIR
+	kv-queue add -d s q: x
+	kv-lock -d locks nightly kv-queue work -d s q: kv-set result 1
+	kv-get -d s result
+	kv-queue add -d s q: x
+	KV_DIR=$PWD/chosen kv-lock -d locks nightly kv-queue work -d s q: kv-set result 1
+	kv-get -d chosen result
+	kv-serve --stop -d locks || true
+}
+
+@test "a URL after -c is no script, and the braces of xargs -i are its own" {
+	kv-queue add q: a
+	assert_equal "$(kv-queue work --arg q: echo -c 'http://h/?f={}&v=2')" '-c http://h/?f=a&v=2'
+	kv-queue add q: a
+	assert_equal "$(kv-queue work q: xargs -i echo {}.)" a.
 }

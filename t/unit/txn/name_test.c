@@ -62,9 +62,9 @@ static void names_cover_their_own_keys(void)
 		struct slice name = slice_str(rows[i].name),
 			     key = key_of(i, text);
 
-		CHECK_INT(100 * i + name_covers(name, key),
+		CHECK_INT(100 * i + name_covers(name, key, ISSUED_UNKNOWN),
 			  100 * i + rows[i].covered);
-		CHECK_INT(100 * i + name_has_job(name, key),
+		CHECK_INT(100 * i + name_has_job(name, key, ISSUED_UNKNOWN),
 			  100 * i + rows[i].job);
 	}
 }
