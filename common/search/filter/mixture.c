@@ -3,7 +3,12 @@
  */
 #include "search/filter/mixture.h"
 
+#include <ctype.h>
+#include <stdio.h>
 #include <sys/param.h>
+
+/* Versions are recognised up to 63.10. */
+#define MAJORS 64u
 
 static struct slice text_of(const struct mixture_example *e)
 {
@@ -28,6 +33,53 @@ static void compare_shapes(struct value_mixture *c, int type, struct slice json)
 			json, unquoted(text_of(&c->examples[c->first])));
 }
 
+/* The bit of X, if the text is X.MINOR with so many digits in MINOR; else 0. */
+static uint64_t major_bit(struct slice text, size_t minor_len)
+{
+	unsigned major = 0;
+	size_t len = text.len - minor_len - 1;
+
+	if (text.len < minor_len + 2 || len > 2 || text.data[len] != '.')
+		return 0;
+	for (size_t i = 0; i < len; i++) {
+		if (!isdigit((unsigned char)text.data[i]))
+			return 0;
+		major = (10 * major) + (unsigned)(text.data[i] - '0');
+	}
+	return major < MAJORS ? UINT64_C(1) << major : 0;
+}
+
+static uint64_t tenth_bit(struct slice json)
+{
+	return json.len > 3 && memcmp(json.data + json.len - 3, "10\"", 3) == 0
+		       ? major_bit(unquoted(json), 2)
+		       : 0;
+}
+
+static uint64_t earlier_bit(struct slice json)
+{
+	struct slice text = unquoted(json);
+
+	return text.len != 0 && text.data[text.len - 1] != '0'
+		       ? major_bit(text, 1)
+		       : 0;
+}
+
+static bool has_versions(const struct value_mixture *c)
+{
+	return (c->tenths & c->earlier) != 0;
+}
+
+bool mixture_knows(const struct value_mixture *c, struct slice key,
+		   struct slice json)
+{
+	if (!scalar_is_number(key))
+		return c->counts[(unsigned char)*key.data] != 0;
+	return c->counts[SCALAR_ZERO] != 0 &&
+	       (tenth_bit(json) & ~c->tenths) == 0 &&
+	       (earlier_bit(json) & ~c->earlier) == 0;
+}
+
 void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 		 uint64_t hit)
 {
@@ -42,6 +94,10 @@ void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 		memcpy(e->text, json.data, e->len);
 	}
 	c->counts[type]++;
+	if (type == SCALAR_ZERO) {
+		c->tenths |= tenth_bit(json);
+		c->earlier |= earlier_bit(json);
+	}
 	c->has_code |= type == SCALAR_ZERO && json.len > 3 &&
 		       json.data[1] == '0' && *json.data == '"' &&
 		       json.data[2] != '.';
@@ -60,7 +116,22 @@ void mixture_join(struct value_mixture *c, const struct value_mixture *later)
 		compare_shapes(c, later->first,
 			       text_of(&later->examples[later->first]));
 	c->has_code |= later->has_code;
+	c->tenths |= later->tenths;
+	c->earlier |= later->earlier;
 	c->is_unaligned |= later->is_unaligned;
+}
+
+static bool has_span(const struct scope *s, uint64_t path, struct slice from,
+		     struct slice to)
+{
+	struct value_range range;
+
+	for (unsigned i = 0; i < s->nparts; i++) {
+		values_open(&range, s->parts[i], path, from, to);
+		if (values_remain(&range))
+			return true;
+	}
+	return false;
 }
 
 static bool has_terms(const struct scope *s, uint64_t path, char first,
@@ -68,16 +139,29 @@ static bool has_terms(const struct scope *s, uint64_t path, char first,
 {
 	/* The key of the empty string is SCALAR_BLANK alone. */
 	const char from[] = {first, '\0'}, to = (char)(last + 1);
-	struct value_range range;
 
-	for (unsigned i = 0; i < s->nparts; i++) {
-		values_open(&range, s->parts[i], path,
-			    slice_of(from, first == SCALAR_BLANK ? 2 : 1),
-			    slice_of(&to, 1));
-		if (values_remain(&range))
-			return true;
+	return has_span(s, path, slice_of(from, first == SCALAR_BLANK ? 2 : 1),
+			slice_of(&to, 1));
+}
+
+static bool may_have_tenths(const struct scope *s, uint64_t path)
+{
+	struct buf key = {0};
+	bool found = false;
+
+	for (unsigned major = 0; major < MAJORS && !found; major++) {
+		char text[sizeof("63.10")];
+
+		(void)snprintf(text, sizeof(text), "%u.10", major);
+		buf_clear(&key);
+		scalar_of_string(&key, slice_str(text), false);
+		buf_append_char(&key, '\0');
+		found = buf_failed(&key) ||
+			has_span(s, path, slice_of(key.data, key.len - 1),
+				 buf_slice(&key));
 	}
-	return false;
+	buf_release(&key);
+	return found;
 }
 
 bool mixture_is_plain(const struct value_mixture *c)
@@ -85,7 +169,7 @@ bool mixture_is_plain(const struct value_mixture *c)
 	bool numbers = c->counts[SCALAR_ZERO] != 0;
 	bool times = c->counts[SCALAR_TIME] != 0;
 
-	if (c->counts[SCALAR_FIGURE] != 0)
+	if (c->counts[SCALAR_FIGURE] != 0 || has_versions(c))
 		return false;
 	if (c->counts[SCALAR_STRING] != 0)
 		return !numbers && !times && c->counts[SCALAR_BLANK] == 0;
@@ -100,7 +184,8 @@ bool mixture_is_pure(const struct scope *s, uint64_t path)
 		has_terms(s, path, SCALAR_NEGATIVE, SCALAR_POSITIVE);
 	for (int type = SCALAR_TIME; type < SCALAR_END; type++)
 		c.counts[type] = has_terms(s, path, (char)type, (char)type);
-	return mixture_is_plain(&c);
+	return mixture_is_plain(&c) &&
+	       (c.counts[SCALAR_ZERO] == 0 || !may_have_tenths(s, path));
 }
 
 int mixture_judge(const struct value_mixture *c, const struct scope *s,
@@ -113,6 +198,13 @@ int mixture_judge(const struct value_mixture *c, const struct scope *s,
 	int odd = numbers < times ? SCALAR_ZERO : SCALAR_TIME;
 	char shown[3][KEY_TEXT_MAX];
 
+	if (has_versions(c) && numbers > words)
+		return err_set(
+			KV_EDATA,
+			"cannot order '%s': it has numbers with and without "
+			"trailing zeros, like versions; pipe versions into "
+			"'sort -V', or import amounts with --type",
+			key_text(name.text, shown[0]));
 	if (figures + words == 0 && (numbers == 0 || times == 0))
 		return 0;
 	/* Among names, 1984 and None are names, and so is 4711 among codes. */

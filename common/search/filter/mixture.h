@@ -19,6 +19,8 @@ struct value_mixture {
 	int first;	   /* the type of the first that has an order; or 0 */
 	bool has_code;	   /* like 007 */
 	bool is_unaligned; /* see notation_is_aligned() */
+	/* Bit X: there is the string X.10; there is one of X.1 to X.9. */
+	uint64_t tenths, earlier;
 };
 
 /* `json` is the text that the key was made of. */
@@ -26,12 +28,9 @@ void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 		 uint64_t hit);
 void mixture_join(struct value_mixture *c, const struct value_mixture *later);
 
-/* Whether that key's type was counted before. */
-static inline bool mixture_has_type(const struct value_mixture *c,
-				    struct slice key)
-{
-	return c->counts[scalar_is_number(key) ? SCALAR_ZERO : *key.data] != 0;
-}
+/* Whether that value would show nothing new. */
+bool mixture_knows(const struct value_mixture *c, struct slice key,
+		   struct slice json);
 
 /* Whether keys are in the order meant, however many of each type there are. */
 bool mixture_is_plain(const struct value_mixture *c);

@@ -491,7 +491,7 @@ static bool is_after_worst(void *arg, struct slice json)
 	struct ordering *o = arg;
 	struct slice key = key_of(o, 0, json);
 
-	return !buf_failed(&o->room) && mixture_has_type(o->mixtures, key) &&
+	return !buf_failed(&o->room) && mixture_knows(o->mixtures, key, json) &&
 	       compare_values(o->first.descending, key,
 			      value_of(o, &o->worst)) > 0;
 }

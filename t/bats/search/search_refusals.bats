@@ -197,7 +197,12 @@ check_notations() {
 	texts 3.9 3.10 3.12
 	refuses 'like versions' -c -w 'x>=3.10'
 	refuses 'like versions' -c -w 'x>3.9'
+	refuses 'like versions' --sort x
+	refuses 'like versions' --max x
+	texts 9.5 8 3.9 3.10
+	refuses 'like versions' --sort -x -n 1
 	texts 3.90 3.10 3.12
+	prints 'o:2 o:3 o:1' --sort x
 	prints o:1 -w 'x>3.5'
 	texts 10:00:00 09:00:00 09:30:15
 	prints 'o:1 o:3' -w 'x>=09:30'

@@ -75,7 +75,7 @@ static void types_and_missing_members(void)
 		{"a<=-0", "error"},
 		{"a>=.5", "array e text"},
 		{"a>\"0\"", "array e text"},
-		{"a=", "empty1 other plain"},
+		{"a=", "empty1"},
 		{"a=true", "true"},
 		{"a=null", "null"},
 		{"a=\"x\\u0041\"", "array"},
