@@ -667,6 +667,7 @@ install: all libraries
 		-e '\|/etc/kv|d; s| $$KV_NODE_OPTIONS||' \
 		cmd/install/kv-serve.service.in \
 		>$(DESTDIR)$(PREFIX)/lib/systemd/system/kv-serve@.service
+	chmod a+r $(INSTALLED:%=$(DESTDIR)$(PREFIX)/%)
 
 STRIP ?= strip
 

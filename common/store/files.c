@@ -262,7 +262,7 @@ static int refuse_mixture(const struct store *s)
 	return err_set(KV_EFORMAT,
 		       "'%s' mixes files of two copies of a store; "
 		       "restore one into an empty directory, or "
-		       "merge them with 'kv-serve --salvage'",
+		       "merge them with 'kv-serve --salvage --to NEWDIR'",
 		       s->dir);
 }
 

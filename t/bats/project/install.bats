@@ -1,6 +1,7 @@
 # install.bats - what make install puts where, and whether others can use it.
 
 setup_file() {
+	umask 077
 	load ../support/helper
 	tree=$(realpath "$source_dir")
 	export tree root=$BATS_FILE_TMPDIR/root
@@ -14,6 +15,11 @@ setup_file() {
 setup() {
 	load ../support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+@test "everybody can read what was installed under a private umask" {
+	run -0 find "$root/opt" ! -type l ! -perm -o+r
+	assert_output ''
 }
 
 @test "every program is installed and runs" {

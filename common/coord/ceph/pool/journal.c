@@ -68,7 +68,7 @@ int journal_result(const struct ceph_call *call, struct journal *j)
 static void add_head(struct ceph_call *call, struct pairs *to,
 		     const struct journal *j)
 {
-	uint64_t words[WORDS];
+	uint64_t words[WORDS] = {0};
 	const struct entry e = {.kind = ENTRY_VALUE,
 				.value = slice_of(words, sizeof(words))};
 
