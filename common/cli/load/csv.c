@@ -201,6 +201,18 @@ static struct slice first_label(const struct csv *c)
 	return first;
 }
 
+/* The first cell may be a date or a group that records have too. */
+static struct slice summary_label(const struct csv *c)
+{
+	for (size_t i = 0; i < c->rows.row.n; i++) {
+		struct slice cell = cell_trim(csv_cell(&c->rows.row, i));
+
+		if (cell_is_total(cell) || cell_names_total(cell))
+			return cell;
+	}
+	return first_label(c);
+}
+
 static struct slice key_label(const struct csv *c)
 {
 	return c->header.key == CSV_ROW_NUMBER
@@ -261,14 +273,16 @@ static int check_quotes(struct source *s, const struct csv *c)
 	return 0;
 }
 
-/* A row goes by its key, and by its first cell that is not empty. */
+/* A row goes by its key, its first cell that is not empty, and one that says
+ * "total". */
 static bool is_skipped(const struct source *s, const struct csv *c)
 {
 	const struct reader_words *skip = &s->options->skip_rows;
 
 	for (size_t i = 0; i < skip->n; i++)
 		if (slice_eq(key_label(c), slice_str(skip->words[i])) ||
-		    slice_eq(first_label(c), slice_str(skip->words[i])))
+		    slice_eq(first_label(c), slice_str(skip->words[i])) ||
+		    slice_eq(summary_label(c), slice_str(skip->words[i])))
 			return true;
 	return false;
 }
@@ -427,20 +441,21 @@ static struct slice label_of(const struct csv *c)
 static int observe_row(struct source *s, struct csv *c, struct end_row ends[2])
 {
 	struct end_row *end = &ends[ends[0].line != 0];
-	struct slice first = first_label(c);
+	enum totals_verdict verdict;
 	int r;
 
 	for (size_t i = 0; i < c->header.columns; i++)
 		sheet_column_observe(&c->types[i], csv_cell(&c->rows.row, i),
 				     s->line);
-	r = take_verdict(s, c, totals_add(&c->totals, c->types, &c->rows.row),
-			 first);
+	verdict = totals_add(&c->totals, c->types, &c->rows.row);
+	r = verdict != TOTALS_NO ? take_verdict(s, c, verdict, summary_label(c))
+				 : 0;
 	if (r != 0)
 		return MIN(r, 0);
 	end->line = s->line;
 	buf_clear(&end->label);
 	buf_clear(&end->first);
-	buf_append_slice(&end->first, first);
+	buf_append_slice(&end->first, first_label(c));
 	buf_append_slice(&end->label, label_of(c));
 	/* The second pass refuses an empty key, unless the row is left out. */
 	r = check_shape(s, c);

@@ -9,6 +9,7 @@
 #include <ctype.h>
 #include <math.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 /* How far a displayed total may be from the sum of the displayed cells. */
 #define ROUNDING 0.002
@@ -58,6 +59,20 @@ static bool is_identifier(struct slice cell)
 	return cell.len != 0 && cell_is_digit(*cell.data);
 }
 
+static uint64_t hash_first(const struct csv_row *row)
+{
+	struct slice cell = csv_cell(row, 0);
+
+	return XXH3_64bits(cell.data, cell.len);
+}
+
+/* As 3,Total Recall,24.99 may be. A subtotal repeats the month of its group. */
+static bool may_be_record(const struct totals *t, const struct csv_row *row)
+{
+	return is_identifier(cell_trim(csv_cell(row, 0))) &&
+	       hash_first(row) != t->previous_first;
+}
+
 /* Columns of years, prices or averages have no sums. */
 static enum totals_verdict judge_row(const struct totals *t,
 				     const struct sheet_column *columns,
@@ -65,10 +80,6 @@ static enum totals_verdict judge_row(const struct totals *t,
 {
 	size_t numbers = 0, sums = 0, large = 0;
 	bool is_proven = t->group_rows > 1 || t->has_groups;
-	/* As in 3,Total Recall,24.99. */
-	bool may_be_record = is_identifier(cell_trim(csv_cell(row, 0))) &&
-			     !has_cell(row, cell_is_total);
-	double tolerance = may_be_record ? EXACT : ROUNDING;
 
 	for (size_t i = 0; i < t->n; i++) {
 		const double *value = columns[i].value;
@@ -76,9 +87,9 @@ static enum totals_verdict judge_row(const struct totals *t,
 
 		for (size_t k = 0; k < 2; k++)
 			fits |= is_near(t->sums[(2 * i) + k].group, value[k],
-					tolerance) ||
+					ROUNDING) ||
 				is_near(t->sums[(2 * i) + k].all, value[k],
-					tolerance);
+					ROUNDING);
 		numbers += fabs(value[0]) + fabs(value[1]) > 0;
 		sums += fits;
 		large += fits &&
@@ -92,7 +103,7 @@ static enum totals_verdict judge_row(const struct totals *t,
 	if (!has_cell(row, cell_names_total))
 		return TOTALS_NO;
 	if (sums == numbers)
-		return is_proven && !may_be_record &&
+		return is_proven && !may_be_record(t, row) &&
 				       (large != 0 || t->has_groups)
 			       ? TOTALS_YES
 			       : TOTALS_PERHAPS;
@@ -119,6 +130,7 @@ enum totals_verdict totals_add(struct totals *t,
 		if (t->rows == 0)
 			sum->first = sum->last;
 	}
+	t->previous_first = hash_first(row);
 	t->rows++;
 	t->group_rows++;
 	return verdict;

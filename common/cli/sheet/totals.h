@@ -19,6 +19,7 @@ struct totals {
 		double first, last, all, group;
 	} * sums;
 	uint64_t rows, group_rows; /* that were added */
+	uint64_t previous_first;   /* a hash of the last row's first cell */
 	bool has_groups;
 };
 

@@ -209,9 +209,13 @@ static void make_equality(struct condition *c, const struct meanings *m)
 
 	if (c->is_quoted || c->operand.len == 0) {
 		add(&c->met, only(c, m->string));
-		if (c->operand.len == 0) /* an import leaves such cells out */
-			add(suspect(c, SUSPECT_NOTATION, converted),
-			    c->met.list[0]);
+		if (c->operand.len == 0) { /* an import leaves such cells out */
+			struct key_spans *own =
+				suspect(c, SUSPECT_NOTATION, converted);
+
+			add(own, types_from(SCALAR_FIGURE, SCALAR_STRING));
+			add(own, c->met.list[0]);
+		}
 		return;
 	}
 	if (scalar_of_name(&c->keys, c->operand))
@@ -271,7 +275,8 @@ static void add_side(struct condition *c, struct key_span all,
 	add(&c->met, all);
 }
 
-/* 3.10 comes before 3.9 as a number, and after it as a version. */
+/* 3.10 comes before 3.9 as a number, and after it as a version. A bound
+ * like 3.05 or 3.500 is no version. */
 static void suspect_versions(struct condition *c)
 {
 	const char *point = memchr(c->operand.data, '.', c->operand.len);
@@ -282,6 +287,9 @@ static void suspect_versions(struct condition *c)
 		return;
 	major = slice_of(c->operand.data,
 			 (size_t)(point + 1 - c->operand.data));
+	if (c->operand.len == major.len || c->operand.len > major.len + 2 ||
+	    point[1] == '0')
+		return;
 	tenth = extend(c, major, "10", 2);
 	at = c->keys.len;
 	scalar_of_string(&c->keys, tenth, false);
@@ -436,12 +444,6 @@ static enum truth decide(const struct condition *c, struct slice key,
 		text = slice_from(key, 1);
 	else if (text.len == 0)
 		text = is_string ? slice_of(json.data + 1, json.len - 2) : json;
-	/* The minute 09:30 is a period, and includes 09:30:15. */
-	if (c->op >= WHERE_LT && !c->is_quoted && text.len > c->operand.len &&
-	    text.data[c->operand.len] == ':' &&
-	    memchr(c->operand.data, ':', c->operand.len) != NULL &&
-	    notation_is_aligned(text, text))
-		text.len = c->operand.len;
 	if (c->op < WHERE_LT)
 		is_certain = slice_eq(text, c->operand) ||
 			     !((c->is_time && notation_is_date(text)) ||
@@ -620,8 +622,8 @@ static const char *explain(const struct condition *c, enum suspicion kind)
 				 "value to compare text"
 			       : "the member has numbers with and without "
 				 "trailing zeros, like versions; match "
-				 "versions "
-				 "with ~, or import amounts with --type";
+				 "versions with ~, or write an amount with "
+				 "three decimals";
 	if (c->operand.len == 0)
 		return "empty cells among numbers or dates are not stored; "
 		       "write ! and the member's name to find where it is "

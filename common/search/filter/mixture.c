@@ -65,9 +65,17 @@ static uint64_t earlier_bit(struct slice json)
 		       : 0;
 }
 
+/* Like "12.00" or 7.05, which are no versions. */
+static bool is_amount(struct slice json)
+{
+	struct slice text = unquoted(json);
+
+	return text.len > 3 && memcmp(text.data + text.len - 3, ".0", 2) == 0;
+}
+
 static bool has_versions(const struct value_mixture *c)
 {
-	return (c->tenths & c->earlier) != 0;
+	return (c->tenths & c->earlier) != 0 && !c->has_amount;
 }
 
 bool mixture_knows(const struct value_mixture *c, struct slice key,
@@ -77,7 +85,8 @@ bool mixture_knows(const struct value_mixture *c, struct slice key,
 		return c->counts[(unsigned char)*key.data] != 0;
 	return c->counts[SCALAR_ZERO] != 0 &&
 	       (tenth_bit(json) & ~c->tenths) == 0 &&
-	       (earlier_bit(json) & ~c->earlier) == 0;
+	       (earlier_bit(json) & ~c->earlier) == 0 &&
+	       (c->has_amount || !is_amount(json));
 }
 
 void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
@@ -97,6 +106,7 @@ void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
 	if (type == SCALAR_ZERO) {
 		c->tenths |= tenth_bit(json);
 		c->earlier |= earlier_bit(json);
+		c->has_amount |= is_amount(json);
 	}
 	c->has_code |= type == SCALAR_ZERO && json.len > 3 &&
 		       json.data[1] == '0' && *json.data == '"' &&
@@ -116,6 +126,7 @@ void mixture_join(struct value_mixture *c, const struct value_mixture *later)
 		compare_shapes(c, later->first,
 			       text_of(&later->examples[later->first]));
 	c->has_code |= later->has_code;
+	c->has_amount |= later->has_amount;
 	c->tenths |= later->tenths;
 	c->earlier |= later->earlier;
 	c->is_unaligned |= later->is_unaligned;

@@ -21,6 +21,7 @@ struct value_mixture {
 	bool is_unaligned; /* see notation_is_aligned() */
 	/* Bit X: there is the string X.10; there is one of X.1 to X.9. */
 	uint64_t tenths, earlier;
+	bool has_amount; /* like 7.05 */
 };
 
 /* `json` is the text that the key was made of. */

@@ -72,10 +72,20 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 sheet() { printf '%s\n' "$@" | kv-set --bulk --format csv -p s: --replace s:; }
 
 @test "a record with its own number or date is not dropped as a total" {
-	sheet id,title,price 1,Alien,9.99 2,Heat,14.99 '3,Total Recall,24.99'
-	assert_equal "$(kv-search --sum price)" 49.97
-	run -65 sheet day,payee,price 2026-01-01,a,20 2026-01-02,b,30 '2026-01-03,Total Energies,50'
-	assert_output --partial 'line 4 '
+	run -65 sheet id,title,price 1,Alien,9.99 2,Heat,14.99 '3,Total Recall,24.99'
+	assert_output --partial --force
+	printf '%s\n' day,payee,price 2026-01-01,a,20 2026-01-02,b,30 \
+		'2026-01-03,Total Energies,50' 2026-01-03,c,7 >in.csv
+	run -65 kv-set --bulk in.csv
+	assert_output --partial "--skip-row 'Total Energies'"
+	kv-set --bulk --skip-row 'Total Energies' in.csv
+	assert_equal "$(kv-search --sum price)" 57
+}
+
+@test "a rounded subtotal that repeats its group's month is skipped" {
+	sheet month,region,city,amount 2025-01,N,a,100.33 2025-01,N,b,200.33 \
+		'2025-01,N Total,,300.67' 2025-02,S,c,150 2025-02,S,d,270 '2025-02,S Total,,420'
+	assert_equal "$(kv-search --sum amount)" 720.66
 }
 
 @test "exact sums are not stored as a record, whatever their label" {

@@ -204,9 +204,11 @@ check_notations() {
 	texts 3.90 3.10 3.12
 	prints 'o:2 o:3 o:1' --sort x
 	prints o:1 -w 'x>3.5'
-	texts 10:00:00 09:00:00 09:30:15
-	prints 'o:1 o:3' -w 'x>=09:30'
-	prints 'o:2 o:3' -w 'x<=09:30'
+	texts 3.9 3.10 12.00
+	prints 'o:2 o:1 o:3' --sort x
+	prints 'o:1 o:3' -w 'x>3.500'
+	texts 1984 Emma
+	run -1 kv-search -p o: -w 'x=""'
 	texts '' paid
 	kv-set o:3 '{"y":1}'
 	kv-set o:4 'no JSON'
@@ -216,7 +218,7 @@ check_notations() {
 	refuses 'empty cells' -c -w 'y=""'
 }
 
-@test "a year, a version, a minute and the empty string find no other values" {
+@test "a year, a version and the empty string find no other values" {
 	check_notations
 	unset KV_DIR
 	start_server --search o:
