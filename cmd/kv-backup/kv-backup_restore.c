@@ -23,7 +23,7 @@
 struct restoration {
 	const struct job *job;
 	struct archive archive;
-	struct restore_note note;
+	struct restore_note note, latest;
 	bool exists, has_keys, has_prefix; /* the store */
 	bool is_own, is_heir;
 	bool has_latest; /* that note exists */
@@ -114,28 +114,48 @@ static int find_owner(struct restoration *x, const struct timeline *t)
 	uint64_t id = timeline_member(t, t->periods[t->count - 1].end - 1)->id;
 
 	x->is_own = x->exists && id != 0 && id == x->note.store;
+	x->has_latest = restore_note_read_latest(&x->archive, &x->latest);
 	x->is_heir =
 		x->exists && restore_note_is_heir(&x->archive, x->note.store);
 	return 0;
 }
 
 /* If the last file is damaged, the default state stays an error. */
-static int note_latest(struct restoration *x, const struct timeline *t)
+static int find_latest(struct restoration *x, const struct timeline *t)
 {
 	const struct archive *a = &x->archive;
-	struct restore_note latest = {
-		.store = RESTORE_NOTE_LATEST,
-		.command = x->note.command,
-		.at = {MOMENT_FILE, a->members[a->count - 1].number}};
 	struct point p;
 	int r = timeline_find(t, &x->archive,
 			      (struct moment){.kind = MOMENT_LATEST}, &p);
 
+	x->latest = (struct restore_note){
+		.store = RESTORE_NOTE_LATEST,
+		.command = x->note.command,
+		.at = {MOMENT_FILE, a->members[a->count - 1].number}};
 	if (r == 0)
-		latest.at = timeline_pin(a, &p);
-	else if (r != KV_EDAMAGED || x->job->at_text == NULL)
+		x->latest.at = timeline_pin(a, &p);
+	return r == KV_EDAMAGED && x->job->at_text != NULL ? 0 : r;
+}
+
+/* The note covers any file while they are written, and then only these. */
+static int back_up_aside(struct restoration *x)
+{
+	struct archive *a = &x->archive;
+	struct err_saved why;
+	int r, noted;
+
+	x->latest.heir_of = 0;
+	r = restore_note_write(a, &x->latest);
+	if (r != 0)
 		return r;
-	return restore_note_write(a, &latest);
+	r = write_archive(x->job);
+	err_save(&why);
+	noted = archive_list_some(a);
+	if (noted == 0) {
+		x->latest.heir_of = a->members[a->count - 1].number;
+		noted = restore_note_write(a, &x->latest);
+	}
+	return r != 0 ? err_restore(r, &why) : noted;
 }
 
 static int pin(struct restoration *x, const struct timeline *t)
@@ -234,8 +254,6 @@ static int begin(struct restoration *x)
 	int r = open_is_new_store(where) ? 0 : examine_store(x, false);
 
 	x->note.command = hash_command(x->job);
-	x->has_latest =
-		restore_note_read(&x->archive, RESTORE_NOTE_LATEST, &earlier);
 	if (r == 0)
 		r = with_timeline(x, find_owner);
 	return r == 0 && x->exists &&
@@ -251,12 +269,11 @@ static int save_present(struct restoration *x)
 {
 	struct err_saved why;
 	bool can_force;
-	int r = x->has_latest ? 0 : with_timeline(x, note_latest);
+	int r = x->has_latest ? 0 : with_timeline(x, find_latest);
 
-	if (r != 0 && !is_unwritable(r))
+	if (r != 0)
 		return r;
-	if (r == 0)
-		r = write_archive(x->job);
+	r = back_up_aside(x);
 	err_save(&why);
 	if (r == KV_EDATA && why.cause == CAUSE_OTHER_STORE) {
 		x->is_own = false;

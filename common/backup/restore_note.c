@@ -56,12 +56,19 @@ bool restore_note_read(const struct archive *a, uint64_t store,
 	return true;
 }
 
+bool restore_note_read_latest(const struct archive *a,
+			      struct restore_note *note)
+{
+	return restore_note_read(a, RESTORE_NOTE_LATEST, note) &&
+	       (note->heir_of == 0 ||
+		note->heir_of >= a->members[a->count - 1].number);
+}
+
 struct moment restore_note_resolve(const struct archive *a, struct moment at)
 {
 	struct restore_note note;
 
-	return at.kind == MOMENT_LATEST &&
-			       restore_note_read(a, RESTORE_NOTE_LATEST, &note)
+	return at.kind == MOMENT_LATEST && restore_note_read_latest(a, &note)
 		       ? note.at
 		       : at;
 }

@@ -13,7 +13,9 @@
 #include "backup/moment.h"
 
 /* A note for this ID has in `at` the state of the last ordinary backup, from
- * when a restore first adds a backup of its own. */
+ * when a restore first adds a backup of its own. A copy of the archive may keep
+ * the note, so it lapses with the first file after `heir_of`, unless that is 0.
+ */
 #define RESTORE_NOTE_LATEST UINT64_MAX
 
 struct restore_note {
@@ -27,6 +29,9 @@ struct restore_note {
 /* False: there is none that can be read. */
 bool restore_note_read(const struct archive *a, uint64_t store,
 		       struct restore_note *note);
+/* These two need a listed archive. False: there is none, or it has lapsed. */
+bool restore_note_read_latest(const struct archive *a,
+			      struct restore_note *note);
 /* `at`, or for MOMENT_LATEST the state of the last ordinary backup. */
 struct moment restore_note_resolve(const struct archive *a, struct moment at);
 /* 0 or KV_E... with err_text(). */

@@ -102,6 +102,7 @@ add_older() {
 }
 
 @test "a restore of delayed jobs changes nothing until 0.8.0 is upgraded" {
+	seq -f $'key:%.0f\tvalue' 60000 | kv-set -d s --bulk
 	kv-queue add -d s --delay 1h q: later
 	kv-backup -d s archive
 	plan_cluster 3

@@ -325,13 +325,16 @@ static bool is_delayed(const struct change *c, uint64_t now_ms)
 	return change_due_ms(c) > now_ms;
 }
 
-/* Release 0.8.0 refuses the jobs, which is too late after a replacement. Its
- * node protocol is 10. */
-static int check_release(kv *db)
+/* The node protocol of release 0.8.0 is 10. */
+int restore_check_delays(struct restore *r)
 {
 	struct reply reply;
-	int code = client_ask(db, &(struct request){.op = OP_INFO}, &reply);
+	bool has_queues;
+	int code = client_has_queues(r->db, &has_queues);
 
+	if (code != 0 || !has_queues || client_is_embedded(r->db))
+		return code;
+	code = client_ask(r->db, &(struct request){.op = OP_INFO}, &reply);
 	for (size_t i = 0; code == 0 && i < reply.ninfo; i++) {
 		const struct info_line *f = &reply.info[i];
 
@@ -362,8 +365,6 @@ int restore_store(struct restore *r, struct request *req, struct reply *reply)
 		delayed += is_delayed(&req->changes[i], now_ms);
 	if (delayed != 0)
 		code = client_has_queues(r->db, &has_queues);
-	if (code == 0 && has_queues && !client_is_embedded(r->db))
-		code = check_release(r->db);
 	if (code != 0 || !has_queues)
 		return code != 0 ? code : store_records(r, req, reply);
 	others.changes = calloc(n, sizeof(*others.changes));

@@ -178,6 +178,18 @@ check_heir() {
 	contents -d copy | cmp - good
 }
 
+@test "a mirror of the archive that deletes nothing has the latest state" {
+	fill
+	spoil
+	kv-backup --restore archive
+	cp -a archive mirror
+	kv-set c 1
+	kv-backup archive
+	cp -a archive/. mirror
+	kv-backup --restore -d new mirror
+	contents -d new | cmp - <(contents)
+}
+
 @test "a restore into a copy of the store leaves the archive's state" {
 	fill
 	kv-set c 1
@@ -220,6 +232,22 @@ read_only() {
 	contents | cmp - good
 	read_only kv-backup --restore -d new archive
 	contents -d new | cmp - good
+}
+
+on_full_disk() {
+	# shellcheck disable=SC2016 # for that shell
+	unshare -Urm sh -c 'mount -t tmpfs -o size=1m none full &&
+		cp -R archive full && ! cp /dev/zero full/pad 2>/dev/null &&
+		exec "$@"' sh "$@"
+}
+
+@test "an archive on a full disk is restored" {
+	fill
+	mkdir full
+	on_full_disk true || skip 'no user namespaces'
+	spoil
+	on_full_disk kv-backup --restore --force full/archive
+	contents | cmp - good
 }
 
 @test "a new store that is restored again still continues the archive" {
