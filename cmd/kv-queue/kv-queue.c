@@ -352,7 +352,7 @@ static int check_options(struct job *job, const struct subcommand *command,
 }
 
 /* Whether the name and a separator are a queue with jobs. After a colon any key
- * counts, but img-2026.txt is no sign of a queue img-. */
+ * counts, but neither img-2026.txt nor img-eu:SERIAL is a job of img-. */
 static bool has_jobs_after(kv *db, struct slice name, char separator)
 {
 	char from[KV_KEY_MAX + 1];
@@ -368,7 +368,9 @@ static bool has_jobs_after(kv *db, struct slice name, char separator)
 	from[name.len] = separator;
 	return client_ask(db, &req, &reply) == 0 && reply.nitems != 0 &&
 	       (separator == ':' ||
-		name_trailing_digits(reply.items->key) >= SERIAL_DIGITS);
+		(reply.items->key.len >= queue.len + SERIAL_DIGITS &&
+		 name_trailing_digits(reply.items->key) ==
+			 reply.items->key.len - queue.len));
 }
 
 /* "mail" for the queue "mail:" would seem to be empty. A store that cannot be
@@ -392,9 +394,9 @@ static int examine_name(struct holder *h)
 	for (const char *c = ":/.-_"; r == 0 && *c != '\0'; c++)
 		if (has_jobs_after(db, name, *c))
 			r = err_set(KV_EUSAGE,
-				    "'%s' does not include the jobs of '%s%c': "
-				    "write the separator, or add --nested for "
-				    "every key",
+				    "'%s' does not include the keys of '%s%c': "
+				    "write the separator if they are the jobs, "
+				    "or else give the queue another name",
 				    name.data, name.data, *c);
 	kv_close(db);
 	return r;

@@ -43,6 +43,12 @@ jobs_stay_apart() {
 	done
 }
 
+@test "a dead letter with a time in its key is retried" {
+	export KV_DIR=s
+	kv-set dead:job1798562729000000000 nano
+	assert_equal "$(kv-queue retry job)" job1798562729000000000
+}
+
 @test "a job goes after named jobs without extending their names" {
 	export KV_DIR=s
 	kv-set q:17 named
@@ -159,4 +165,6 @@ jobs_stay_apart() {
 	done
 	kv-set doc-2026.txt x
 	kv-queue wait -n doc
+	kv-queue add fax-eu: x
+	kv-queue wait -n fax
 }

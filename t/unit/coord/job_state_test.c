@@ -2,6 +2,7 @@
  * job_state_test.c - durable attempts, dead letters and delays in the lock
  * table, over a real store. Both clocks are the test's, and work is counted.
  */
+#include "base/clock.h"
 #include "check/simfs/simfs.h"
 #include "coord/locks.h"
 #include "exec/exec.h"
@@ -398,6 +399,21 @@ static void a_delay_continues_under_a_new_leader(void)
 	end();
 }
 
+static void a_delay_starts_at_the_later_of_two_clocks(void)
+{
+	begin(0);
+	clock_follow(0, HOUR);
+	delay(1000, 0);
+	clock_follow(0, 0);
+	locks_end(&locks);
+	wall += HOUR;
+	pass(100);
+	CHECK_STR(take("a"), "");
+	pass(1000);
+	CHECK(take("a")[0] == 'j');
+	end();
+}
+
 static void a_clock_that_went_back_does_not_extend_a_delay(void)
 {
 	begin(0);
@@ -501,6 +517,7 @@ TEST_MAIN(T(an_attempt_is_counted_once_and_a_new_leader_knows_it),
 	  T(a_job_that_cannot_be_moved_backs_off_and_never_runs_again),
 	  T(a_delayed_job_waits_for_its_whole_delay),
 	  T(a_delay_continues_under_a_new_leader),
+	  T(a_delay_starts_at_the_later_of_two_clocks),
 	  T(a_clock_that_went_back_does_not_extend_a_delay),
 	  T(no_state_outlives_its_job),
 	  T_FULL(waiting_jobs_do_not_make_a_take_cost_more))
