@@ -131,7 +131,8 @@ static int find_latest(struct restoration *x, const struct timeline *t)
 	x->latest = (struct restore_note){
 		.store = RESTORE_NOTE_LATEST,
 		.command = x->note.command,
-		.at = {MOMENT_FILE, a->members[a->count - 1].number}};
+		.at = {.kind = MOMENT_FILE,
+		       .value = a->members[a->count - 1].number}};
 	if (r == 0)
 		x->latest.at = timeline_pin(a, &p);
 	return r == KV_EDAMAGED && x->job->at_text != NULL ? 0 : r;
