@@ -672,10 +672,10 @@ static int open_without(struct server *server)
 
 	snprintf(damage, sizeof(damage), "%s", err_text());
 	if (server->options.node == NULL)
-		return err_set(KV_EDAMAGED,
-			       "%s; copy the intact data with 'kv-serve "
-			       "--salvage --to NEWDIR'",
-			       damage);
+		return err_set(
+			KV_EDAMAGED,
+			"%s; copy the intact data with 'kv-serve --salvage'",
+			damage);
 	if (server->options.node->masterless)
 		r = quorum_quarantine(dir, server->fs, path, sizeof(path));
 	else

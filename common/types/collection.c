@@ -567,7 +567,7 @@ bool collection_lacks(struct collection *c)
 		c->txn->failed = err_set(
 			KV_EDAMAGED,
 			"an element of '%s' is missing: dump and reload the "
-			"key, or run 'kv-serve --salvage --to NEWDIR'",
+			"key, or run 'kv-serve --salvage'",
 			key_text(c->key, text));
 	return false;
 }

@@ -26,8 +26,7 @@ static int load(struct primary_state *state, struct fs *fs, const char *dir)
 		return err_set(KV_ECONDITION,
 			       "'%s' has lost its data: start the node and run "
 			       "'kv-cluster repair'; if no other node is left, "
-			       "copy the intact data with 'kv-serve --salvage "
-			       "--to NEWDIR'",
+			       "copy the intact data with 'kv-serve --salvage'",
 			       dir);
 	return r;
 }
