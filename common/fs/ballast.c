@@ -3,6 +3,7 @@
  */
 #include "fs/ballast.h"
 
+#include <assert.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
@@ -11,11 +12,12 @@
 #define NAME "kv.ballast."
 #define FILES 10u
 
-/* For higher priorities. Compaction needs two: a segment and its index. */
+/* For higher priorities. Compaction needs two, a segment and its index, and
+ * another program may take two while they are lent. */
 static const unsigned inodes_left[] = {
 	[BALLAST_STATE] = 0,
 	[BALLAST_COMPACTION] = 1,
-	[BALLAST_LOG] = 3,
+	[BALLAST_LOG] = 5,
 };
 
 bool ballast_owns_file(const char *name)
@@ -93,14 +95,28 @@ uint64_t ballast_size(struct fs *fs, const char *dir)
 	return size;
 }
 
-bool ballast_is_low(struct fs *fs, const char *dir)
+static bool is_missing(struct fs *fs, const char *dir, unsigned i)
 {
 	char path[PATH_MAX];
 	struct file *f = NULL;
-	int r = fs_open(fs, path_of(path, dir, FILES / 2), FS_READ, &f);
+	int r = fs_open(fs, path_of(path, dir, i), FS_READ, &f);
 
 	file_close(f);
 	return r == -ENOENT;
+}
+
+bool ballast_is_low(struct fs *fs, const char *dir)
+{
+	return is_missing(fs, dir, inodes_left[BALLAST_LOG] + 2);
+}
+
+bool ballast_has_lent(struct fs *fs, const char *dir, uint64_t inodes)
+{
+	unsigned left = inodes_left[BALLAST_LOG];
+
+	assert(inodes != 0);
+	return inodes <= left && !is_missing(fs, dir, 0) &&
+	       is_missing(fs, dir, left + 1 - (unsigned)inodes);
 }
 
 bool ballast_free(struct fs *fs, const char *dir, uint64_t bytes,

@@ -28,8 +28,11 @@ MUST_CHECK int ballast_fill(struct fs *fs, const char *dir, uint64_t size);
 
 uint64_t ballast_size(struct fs *fs, const char *dir);
 
-/* Whether half of its inodes are gone. */
+/* Whether it has only one more inode for the log. */
 bool ballast_is_low(struct fs *fs, const char *dir);
+
+/* Whether priorities above BALLAST_LOG have taken at least so many inodes. */
+bool ballast_has_lent(struct fs *fs, const char *dir, uint64_t inodes);
 
 /* Frees up to `bytes` and one inode, since ENOSPC does not say which is
  * lacking. False: nothing is left at this priority. */

@@ -788,11 +788,11 @@ static uint64_t posix_room(struct fs *fs, const char *path)
 	return stat_volume(fs, path, &st) ? fs_volume_room(&st) : UINT64_MAX;
 }
 
-static bool posix_lacks_inodes(struct fs *fs, const char *dir)
+static uint64_t posix_free_inodes(struct fs *fs, const char *dir)
 {
 	struct statfs st;
 
-	return stat_volume(fs, dir, &st) && fs_volume_lacks_inodes(&st);
+	return stat_volume(fs, dir, &st) ? fs_volume_inodes(&st) : UINT64_MAX;
 }
 
 static int posix_identify(struct fs *fs, const char *path,
@@ -940,7 +940,7 @@ static int lock_to_write(struct posix_fs *p, const char *owner,
 #define POSIX_OPS                                                             \
 	.open = posix_open, .rename = posix_rename, .unlink = posix_unlink,   \
 	.mkdir = posix_mkdir, .sync_dir = posix_sync_dir, .list = posix_list, \
-	.room = posix_room, .lacks_inodes = posix_lacks_inodes,               \
+	.room = posix_room, .free_inodes = posix_free_inodes,                 \
 	.identify = posix_identify, .inode = posix_inode,                     \
 	.sync_parent = posix_sync_parent, .disable_cow = posix_disable_cow,   \
 	.copies_on_write = posix_copies_on_write

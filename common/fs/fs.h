@@ -92,7 +92,7 @@ struct fs_ops {
 	/* See the functions of these names. Each may be NULL. */
 	int (*sync_parent)(struct fs *fs, const char *dir);
 	void (*disable_cow)(struct fs *fs, const char *dir);
-	bool (*lacks_inodes)(struct fs *fs, const char *dir);
+	uint64_t (*free_inodes)(struct fs *fs, const char *dir);
 	bool (*copies_on_write)(struct fs *fs, const char *dir);
 	/* See fs_lock(). They are NULL where nobody else can be. */
 	int (*lock)(struct fs *fs, const char *dir, const char *owner,
@@ -215,10 +215,11 @@ static inline uint64_t fs_room(struct fs *fs, const char *path)
 	return fs->ops->room(fs, path);
 }
 
-/* Whether the file system has no free inode. */
-static inline bool fs_lacks_inodes(struct fs *fs, const char *dir)
+/* UINT64_MAX if the file system has no limit. */
+static inline uint64_t fs_free_inodes(struct fs *fs, const char *dir)
 {
-	return fs->ops->lacks_inodes != NULL && fs->ops->lacks_inodes(fs, dir);
+	return fs->ops->free_inodes != NULL ? fs->ops->free_inodes(fs, dir)
+					    : UINT64_MAX;
 }
 
 static inline MUST_CHECK int fs_list(struct fs *fs, const char *path,

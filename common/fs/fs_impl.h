@@ -35,7 +35,7 @@ struct fs_inode fs_inode_of(int fd);
 
 /* fs_volume.c: see fs_room(), fs_disable_cow() and fs_copies_on_write(). */
 uint64_t fs_volume_room(const struct statfs *st);
-bool fs_volume_lacks_inodes(const struct statfs *st);
+uint64_t fs_volume_inodes(const struct statfs *st);
 void fs_volume_disable_cow(int dir);
 bool fs_volume_copies_on_write(int dir);
 /* Whether all its users share this kernel's locks and page cache. */

@@ -54,9 +54,9 @@ bool fs_is_volume_entry(const char *name)
 }
 
 /* Some file systems do not count inodes. */
-bool fs_volume_lacks_inodes(const struct statfs *st)
+uint64_t fs_volume_inodes(const struct statfs *st)
 {
-	return st->f_files != 0 && st->f_ffree == 0;
+	return st->f_files != 0 ? st->f_ffree : UINT64_MAX;
 }
 
 /* ext4's reserved blocks are left to the system while others are available.
@@ -69,7 +69,7 @@ uint64_t fs_volume_room(const struct statfs *st)
 	uint64_t unit = (uint64_t)st->f_frsize;
 	struct stat ns;
 
-	if (fs_volume_lacks_inodes(st))
+	if (fs_volume_inodes(st) == 0)
 		return 0;
 	if (st->f_blocks == 0) /* they are not counted */
 		return UINT64_MAX;

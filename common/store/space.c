@@ -311,6 +311,21 @@ static bool has_work(const struct store *s)
 	       (s->space.may_gain || s->work.compaction != NULL);
 }
 
+/* The inodes that compaction borrows and gives back are not for the log, which
+ * would keep them. A program does one thing at a time. */
+static void count_inodes(struct store *s)
+{
+	struct space *sp = &s->space;
+	uint64_t n = sp->free == 0 || !s->duties.is_program
+			     ? fs_free_inodes(s->fs, s->dir)
+			     : UINT64_MAX;
+
+	sp->owes_inodes = n != 0 && ballast_has_lent(s->fs, s->dir, n);
+	sp->lacks_inodes = n == 0 || sp->owes_inodes;
+	if (sp->lacks_inodes)
+		sp->free = 0;
+}
+
 void space_look(struct store *s)
 {
 	struct space *sp = &s->space;
@@ -318,7 +333,7 @@ void space_look(struct store *s)
 
 	sp->checked_ms = store_now(s);
 	sp->free = fs_room(s->fs, s->dir);
-	sp->lacks_inodes = sp->free == 0 && fs_lacks_inodes(s->fs, s->dir);
+	count_inodes(s);
 	sp->ballast_left = 0;
 	sp->sum = add_up(s, UINT64_MAX);
 	/* Of a quota the file system may say nothing. */

@@ -47,6 +47,7 @@ struct space {
 	uint64_t free;	       /* on the disk */
 	uint64_t ballast_left; /* known while `tight` */
 	bool lacks_inodes;     /* that is why `free` is 0 */
+	bool owes_inodes;      /* those that are free belong to the ballast */
 	bool tight;	       /* the surplus is under a GiB */
 	bool is_short;	       /* it does not cover another segment */
 	bool may_gain;	       /* a sweep has something to do */

@@ -440,6 +440,8 @@ static bool choose(struct store *s, struct store_task *task)
 		task->now_ms - s->space.sized_ms >= SIZING_MS ||
 		s->stats.written_bytes - s->space.sized_bytes >= SIZING_BYTES;
 
+	if (s->space.lacks_inodes)
+		space_look(s);
 	space_look_again(s, task->now_ms);
 	task->kind = TASK_BALLAST;
 	if (s->spares.nshed != 0) {
@@ -455,6 +457,8 @@ static bool choose(struct store *s, struct store_task *task)
 		s->space.drawn_ms = 0;
 		return true;
 	}
+	if (s->space.owes_inodes)
+		return compaction_begin(s, task);
 	if (is_due(s, task, TASK_SPARE) && spare_prepare(s, task)) {
 		task->kind = TASK_SPARE;
 		return true;

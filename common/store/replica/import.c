@@ -124,11 +124,12 @@ uint64_t store_import_capacity(struct store *s)
 	return s->space.sum.available + segments_used_bytes(&s->segs);
 }
 
+/* The import may fail. The node must then still be able to vote and compact. */
 void store_import_claim(struct store *s, uint64_t bytes)
 {
-	space_claim(s, bytes, BALLAST_STATE);
+	space_claim(s, bytes, BALLAST_LOG);
 	for (unsigned i = 1; i < IMPORT_INODES && s->space.lacks_inodes; i++)
-		(void)store_give_room(s);
+		(void)space_free(s, 0, BALLAST_LOG);
 }
 
 /* 0 or -errno. */

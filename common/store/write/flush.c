@@ -67,6 +67,7 @@ struct store_flush {
 	size_t ndoomed;
 	struct front_job front;
 	int result;
+	bool lacks_inode; /* see space.owes_inodes */
 	int short_of;	  /* -errno of what may pass; nothing was written */
 	bool allocates;	  /* see space_allocates() */
 	bool starved;	  /* an overwrite or its sync found no space */
@@ -143,6 +144,7 @@ struct store_flush *store_flush_begin(struct store *s)
 				store_segment_size(s, g->seg->tail);
 		if (g->spare.path == NULL)
 			space_claim(s, g->seg->header.size, BALLAST_LOG);
+		job->lacks_inode = s->space.owes_inodes;
 		job->allocates =
 			space_allocates(s) ||
 			(g->seg->header.size > FILLED_MAX && !s->space.tight);
@@ -223,6 +225,8 @@ static int make_file(struct store_flush *job)
 		return r == 0 ? fill_zeros(seg->file, size, seg->header.size)
 			      : r;
 	}
+	if (job->lacks_inode)
+		return -ENOSPC;
 	r = fs_open(fs, job->temporary, FS_WRITE | FS_CREATE, &seg->file);
 	if (r == -EEXIST) { /* an earlier try could not remove it */
 		r = fs_unlink(fs, job->temporary);

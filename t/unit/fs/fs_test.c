@@ -3,6 +3,7 @@
  * the cache, and a directory that is locked.
  */
 #include "base/thread.h"
+#include "fs/ballast.h"
 #include "fs/fs.h"
 #include "serve/os/worker.h"
 #include "test.h"
@@ -341,6 +342,28 @@ static void a_lock_of_the_file_alone_counts(void)
 	end();
 }
 
+static void the_ballast_knows_what_it_has_lent_to_compaction(void)
+{
+	struct fs *fs = fs_posix();
+
+	begin();
+	CHECK(!ballast_has_lent(fs, dir, 1));
+	CHECK_INT(ballast_fill(fs, dir, 0), 0);
+	while (ballast_free(fs, dir, 0, BALLAST_LOG))
+		CHECK(!ballast_has_lent(fs, dir, 1));
+	CHECK(ballast_is_low(fs, dir));
+	for (uint64_t lent = 1; lent <= 4; lent++) {
+		CHECK(ballast_free(fs, dir, 0, BALLAST_COMPACTION));
+		CHECK(ballast_has_lent(fs, dir, lent));
+		CHECK(!ballast_has_lent(fs, dir, lent + 1));
+	}
+	CHECK(!ballast_free(fs, dir, 0, BALLAST_COMPACTION));
+	CHECK(ballast_free(fs, dir, 0, BALLAST_STATE));
+	CHECK_INT(ballast_fill(fs, dir, 0), 0);
+	CHECK(!ballast_has_lent(fs, dir, 1));
+	end();
+}
+
 static void a_locked_directory_is_followed_to_its_new_name(void)
 {
 	char moved[96], path[128];
@@ -379,4 +402,5 @@ TEST_MAIN(T(other_faults_go_where_they_went_before),
 	  T(a_direct_read_leaves_the_cache_alone),
 	  T(a_writer_is_alone_and_readers_share),
 	  T(a_lock_of_the_file_alone_counts),
+	  T(the_ballast_knows_what_it_has_lent_to_compaction),
 	  T(a_locked_directory_is_followed_to_its_new_name))
