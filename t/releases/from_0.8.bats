@@ -109,7 +109,7 @@ add_older() {
 	start_node n1
 	for node in n2 n3; do start_older $node; done
 	await_cluster
-	eventually kv-cluster -a "127.0.0.1:${ports[n1]}" transfer n2
+	eventually kv-cluster transfer -a "127.0.0.1:${ports[n1]}" n2
 	for node in n1 n2; do
 		run ! kv-backup -a "127.0.0.1:${ports[$node]}" --restore archive
 		assert_output --partial 'finish the upgrade first'
