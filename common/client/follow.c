@@ -203,7 +203,8 @@ static int follow_any(struct following *f)
 		if (f->ended || is_overdue(f) || !client_is_transient(r) ||
 		    buf_failed(&f->after))
 			return r;
-		if (!f->heard && r == KV_ETIMEOUT && refused)
+		if (!f->heard && refused &&
+		    (r == KV_ETIMEOUT || clock_monotonic_ms() >= deadline_ms))
 			r = err_set(KV_EUNAVAILABLE, "%s", why);
 		refused = !f->heard && r == KV_EUNAVAILABLE;
 		snprintf(why, sizeof(why), "%s", err_text());
