@@ -1,7 +1,7 @@
 /*
  * kv-cache - print a command's stored output, or run it and store that.
  *
- * A hit only reads. A miss takes the lock KEY.cache and looks again, so callers
+ * A hit only reads. A miss takes the lock named KEY and looks again, so callers
  * that come at once run the command once.
  */
 #include "base/arena.h"
@@ -9,6 +9,8 @@
 #include "cli/program.h"
 #include "client/client.h"
 #include "client/open.h"
+
+#include <stdlib.h>
 
 #define USAGE                                                                  \
 	"usage: kv-cache [options] KEY COMMAND [ARGUMENT...]\n"                \
@@ -19,13 +21,8 @@
 	"\nExample:\n"                                                         \
 	"  $ kv-cache --ttl 1h packages ls /usr/share/doc\n"
 
-/* A user's own lock may well have the key's name. */
-#define LOCK_SUFFIX ".cache"
-
 struct cache {
 	struct holder holder; /* first, for fill() */
-	struct slice key;
-	char lock_name[KV_KEY_MAX + sizeof(LOCK_SUFFIX)];
 	uint64_t ttl_ms;
 	struct slice output; /* in one of these: */
 	struct arena memory;
@@ -36,7 +33,8 @@ struct cache {
 static int look_up(struct cache *cache, kv *db)
 {
 	struct item item;
-	int r = client_get_string(db, cache->key, &cache->memory, &item);
+	int r = client_get_string(db, cache->holder.lock.name, &cache->memory,
+				  &item);
 
 	if (r == KV_EDAMAGED || (r == 0 && !item.found))
 		return KV_ENOTFOUND;
@@ -69,7 +67,7 @@ static int look_first(struct cache *cache)
 static int store(const struct cache *cache, kv *db)
 {
 	const struct client_lock *lock = &cache->holder.lock;
-	struct change change = {.key = cache->key,
+	struct change change = {.key = lock->name,
 				.value = cache->output.len != 0 ? cache->output
 								: slice_str(""),
 				.expires_ms = client_expiry(cache->ttl_ms)};
@@ -127,9 +125,9 @@ static int fill(struct holder *h, kv *db, const struct guard *guard,
 	return err_exit_status(r);
 }
 
-static int take_operands(struct cache *cache, const struct options *o)
+static int take_operands(struct holder *h, const struct options *o)
 {
-	struct holder *h = &cache->holder;
+	const char *held = getenv("KV_LOCK");
 	char **rest = o->operands + 1;
 
 	if (o->noperands == 0)
@@ -141,12 +139,13 @@ static int take_operands(struct cache *cache, const struct options *o)
 		return err_set(KV_EUSAGE,
 			       "'%s' is not a command: options come before KEY",
 			       *rest);
+	if (held != NULL && strcmp(held, o->operands[0]) == 0)
+		return err_set(KV_EUSAGE,
+			       "KEY is the name of the lock that this runs "
+			       "under, and would wait for it: rename one");
 	h->argv = rest;
-	cache->key = slice_str(o->operands[0]);
-	(void)snprintf(cache->lock_name, sizeof(cache->lock_name),
-		       "%s" LOCK_SUFFIX, o->operands[0]);
-	h->lock.name = slice_str(cache->lock_name);
-	return client_check_key(cache->key);
+	h->lock.name = slice_str(o->operands[0]);
+	return client_check_key(h->lock.name);
 }
 
 int main(int argc, char **argv)
@@ -171,7 +170,7 @@ int main(int argc, char **argv)
 	options_add_client(&o, &h->where,
 			   "store directory; a server starts on demand");
 	options_parse(&o, argc, argv);
-	r = take_operands(&cache, &o);
+	r = take_operands(h, &o);
 	if (r != 0)
 		return program_fail(r);
 	r = look_first(&cache);

@@ -111,7 +111,7 @@ add_older() {
 	await_cluster
 	eventually kv-cluster transfer -a "127.0.0.1:${ports[n1]}" n2
 	for node in n1 n2; do
-		run ! kv-backup -a "127.0.0.1:${ports[$node]}" --restore archive
+		run ! kv-backup -a "127.0.0.1:${ports[$node]}" --restore --force archive
 		assert_output --partial 'finish the upgrade first'
 		assert_equal "$(kv-get -a "127.0.0.1:${ports[$node]}" -k)" awaited
 	done

@@ -122,6 +122,8 @@ is_new() { [ "$(kv-cache short echo new)" = new ]; }
 	[ ! -e s ]
 }
 
-@test "a lock that has the key's name does not hold it up" {
-	assert_equal "$(kv-lock report kv-cache report echo filled)" filled
+@test "a call under the lock that it would wait for is refused" {
+	run -2 kv-lock report kv-cache report echo filled
+	assert_output --partial 'would wait for it'
+	assert_equal "$(kv-lock other kv-cache report echo filled)" filled
 }
