@@ -85,11 +85,12 @@ const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
 static struct slice scanned_key(const struct scope *s, uint64_t hit)
 {
 	uint64_t offset;
-	const struct view_segment *vs = hit_place(s, hit, &offset);
+	const struct view_segment *vs;
 	struct stored_item item;
 
-	if (hit == s->scan->hit)
+	if (hit == s->scan->hit) /* a row_filter has no view */
 		return s->scan->key;
+	vs = hit_place(s, hit, &offset);
 	/* It was verified before, and searching_end() notices a lost page. */
 	return view_item(vs, offset, &item) ? item.key : slice_str("");
 }
