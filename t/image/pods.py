@@ -214,5 +214,6 @@ def build_images(build):
         new=$(buildah from scratch)
         root=$(buildah mount $new)
         install -D $program $root/usr/bin/haproxy
-        cp --parents $(ldd $program | grep -o '/[^ ]*') $root
+        cp --parents /etc/ld.so.cache \\
+            $(ldd $program | grep -o '/[^ ]*') $root
         buildah commit --quiet $new {image('Deployment', 'kv-proxy')}''')
