@@ -30,7 +30,7 @@
 #define FIND_EXEC "(^| )-(exec|ok)(dir)? "
 #define OWN_BRACES                                             \
 	FIND_EXEC "|(^| )-[[:alnum:]]*I *['\"]?\\{\\}.*\\{\\}" \
-		  "|xargs (.* )?(-i|--replace)"
+		  "|xargs (-[^ ]* )*(-i|--replace)"
 #define URL "^[[:alpha:]]+://"
 #define SCRIPT_OPTION "^(-[[:alpha:]]*c[eux]*|--command)$"
 #define PARAMETER_LOOP "(^|[; ])for [[:alnum:]_]+ *(;|do )"

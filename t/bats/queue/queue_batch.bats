@@ -534,4 +534,6 @@ add_at_once() {
 	assert_equal "$(kv-queue work --arg q: echo -c 'http://h/?f={}&v=2')" '-c http://h/?f=a&v=2'
 	kv-queue add q: a
 	assert_equal "$(kv-queue work q: xargs -i echo {}.)" a.
+	run -2 kv-queue work q: xargs sed -i s/a/b/ {}
+	assert_output --partial 'would not be replaced'
 }
