@@ -61,9 +61,9 @@ overfill() {
 	exhaust "$1"
 }
 
-# has_reserve MIB
+# has_reserve MIB - the blocks are taken first, and the inodes last.
 has_reserve() {
-	[ "$(du -k s/kv.ballast.0 | cut -f 1)" -gt $(($1 * 1024)) ]
+	[ -e s/kv.ballast.9 ] && [ "$(du -k s/kv.ballast.0 | cut -f 1)" -gt $(($1 * 1024)) ]
 }
 
 solo_recovers() {
