@@ -586,7 +586,10 @@ int csv_layout_is_sheet(struct source *s)
 	if (r == 0)
 		r = classify_first_row(&sample, &t, &(struct csv_row){0},
 				       &first);
-	return r != 0 ? r : is_sheet(s, &t, &first);
+	if (r != 0)
+		return r;
+	s->has_rows = first.tops_values;
+	return is_sheet(s, &t, &first);
 }
 
 /* Excel's first line "sep=;". */
@@ -700,8 +703,11 @@ static int guess_sheet(struct source *s, struct sample *sample,
 	if (r == 0)
 		r = classify_first_row(sample, &t, &(struct csv_row){0},
 				       &first);
-	if (r != 0 || (!has_key && !is_sheet(s, &t, &first)))
+	if (r != 0)
 		return r;
+	s->has_rows = first.tops_values;
+	if (!has_key && !is_sheet(s, &t, &first))
+		return 0;
 	*best = t;
 	out->is_guess = true;
 	out->header_has_data = first.has_data;

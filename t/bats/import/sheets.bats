@@ -289,6 +289,22 @@ keeps() {
 	import --force <<<$'id,n\n1,2\n1,3'
 }
 
+@test "keys repeat in assignments, but not below what may be a header" {
+	printf '%s\n' town,rain York,5 York,7 Bath,1 >rain.csv
+	tr , '\t' <rain.csv >rain.tsv
+	run -65 kv-set --bulk --format csv <rain.csv
+	assert_output --partial "duplicate key 'York'"
+	run -65 kv-set --bulk rain.tsv
+	assert_output --partial '--key @row'
+	[ ! -e s ]
+	kv-set --bulk -p a: --key @row rain.tsv
+	assert_equal "$(kv-search -p a: --sum rain)" 13
+	kv-set --bulk -p b: --format tsv rain.tsv
+	kv-set --bulk -p c: --header key,value --skip-lines 0 rain.csv
+	tail -n +2 rain.csv | kv-set --bulk -p d: --format csv
+	assert_equal "$(kv-get --values b:York c:York d:York | xargs)" '7 7 7'
+}
+
 @test "a sheet of words needs a header that differs from its rows" {
 	for rows in 'Ann,York,tea|Bo,Bath,rye' 'Ann,1990,York|Bo,1985,Bath' 'Ann,York,tea'; do
 		run -65 kv-set --bulk --format csv <<<"${rows//|/$'\n'}"
