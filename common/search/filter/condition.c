@@ -14,7 +14,7 @@
 
 /* condition.keys has space for this many keys of the operand, so that its
  * slices stay valid. */
-#define KEYS_MAX 48u
+#define KEYS_MAX 52u
 #define KEY_OVERHEAD 32u
 
 #define DAY 86400
@@ -164,6 +164,29 @@ static void add_versions(struct condition *c, struct key_spans *own,
 	}
 }
 
+/* Numbers like 3.05 show that 3.10 and 3.9 are amounts. They must have the same
+ * whole part: 22.04 is a version, and says nothing about 8.10. */
+static void acquit_amounts(struct condition *c)
+{
+	struct key_span *span = &c->suspects[c->nsuspects - 1].acquittal;
+	const char *point = memchr(c->operand.data, '.', c->operand.len);
+	struct slice first;
+	size_t at;
+
+	if (point == NULL || !isdigit((unsigned char)*c->operand.data))
+		return;
+	first = extend(c,
+		       slice_of(c->operand.data,
+				(size_t)(point - c->operand.data)),
+		       ".1", 2);
+	at = c->keys.len;
+	(void)scalar_of_number(&c->keys, first);
+	span->to = slice_from(buf_slice(&c->keys), at);
+	at = c->keys.len;
+	(void)scalar_of_number(&c->keys, slice_of(first.data, first.len - 2));
+	span->from = spellings(c, slice_from(buf_slice(&c->keys), at)).to;
+}
+
 static void make_number_equality(struct condition *c, const struct meanings *m)
 {
 	struct slice value = m->number.from;
@@ -189,11 +212,21 @@ static void make_number_equality(struct condition *c, const struct meanings *m)
 				slice_of(c->operand.data, c->operand.len - 1));
 		else
 			add(own, only(c, value));
+		acquit_amounts(c);
 	} else {
 		add(suspect(c, SUSPECT_NOTATION,
 			    (struct key_span){codes, m->number.to}),
 		    equal);
 	}
+}
+
+/* 4000-01 is no month among numbers, or among codes like 4000-20. */
+static void suspect_year(struct condition *c, struct key_span year)
+{
+	struct key_spans *own = suspect(c, SUSPECT_YEAR, year);
+
+	add(own, types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE));
+	add(own, types_from(SCALAR_FIGURE, SCALAR_FIGURE));
 }
 
 /* The spans are added in their order. */
@@ -239,7 +272,7 @@ static void make_equality(struct condition *c, const struct meanings *m)
 		add(suspect(c, SUSPECT_NOTATION, converted),
 		    types_from(SCALAR_FIGURE, SCALAR_STRING));
 	else if (c->is_time && m->number.from.len != 0)
-		add(suspect(c, SUSPECT_YEAR, m->time), numbers);
+		suspect_year(c, m->time);
 }
 
 /* All other values but the empty string. */
@@ -295,6 +328,7 @@ static void suspect_versions(struct condition *c)
 	scalar_of_string(&c->keys, tenth, false);
 	tenth = slice_from(buf_slice(&c->keys), at);
 	add_versions(c, suspect(c, SUSPECT_VERSION, only(c, tenth)), major);
+	acquit_amounts(c);
 }
 
 static void make_range(struct condition *c, const struct meanings *m)
@@ -427,6 +461,45 @@ static enum truth truth_of(enum where_op op, int order)
 	return holds ? TRUTH_YES : TRUTH_NO;
 }
 
+/* Whether the text is a time of day with seconds, and the bound one with fewer
+ * digits. A bound like 45:00 has minutes and seconds instead. */
+static bool is_finer_clock(struct slice text, struct slice bound)
+{
+	const struct slice shape = slice_str("00:00:00.000000000");
+
+	return text.len >= strlen("00:00:00") && text.len <= shape.len &&
+	       bound.len >= strlen("00:00") && bound.len < text.len &&
+	       notation_has_shape_of(text, slice_of(shape.data, text.len)) &&
+	       notation_has_shape_of(bound, slice_of(shape.data, bound.len)) &&
+	       slice_cmp(bound, slice_str("24:01")) < 0;
+}
+
+/* The digits that the bound lacks are zeros, as in a time with a date. */
+static int compare_clocks(struct slice text, struct slice bound)
+{
+	int order = slice_cmp(slice_of(text.data, bound.len), bound);
+
+	for (size_t i = bound.len; order == 0 && i < text.len; i++)
+		order = text.data[i] >= '1' && text.data[i] <= '9';
+	return order;
+}
+
+/* The day of a time in any notation, such as 2026-03-01 10:00 CET. */
+static bool read_day(struct slice text, struct time_span *day)
+{
+	const size_t len = strlen("2026-03-01");
+
+	return text.len > len && !isdigit((unsigned char)text.data[len]) &&
+	       notation_time(slice_of(text.data, len), day);
+}
+
+static enum truth test_period(const struct condition *c, struct time_span t)
+{
+	int64_t since = t.seconds + t.zone - c->time.seconds;
+
+	return truth_of(c->op, since < 0 ? -1 : since >= c->time.length);
+}
+
 static enum truth decide(const struct condition *c, struct slice key,
 			 struct slice json)
 {
@@ -434,16 +507,19 @@ static enum truth decide(const struct condition *c, struct slice key,
 	struct slice text = scalar_spelling(key);
 	struct time_span t;
 
-	if (*key.data == SCALAR_TIME && c->is_time && notation_time(text, &t)) {
-		int64_t since = t.seconds + t.zone - c->time.seconds;
-
-		return truth_of(c->op,
-				since < 0 ? -1 : since >= c->time.length);
-	}
+	if (*key.data == SCALAR_TIME && c->is_time && notation_time(text, &t))
+		return test_period(c, t);
 	if (*key.data > SCALAR_TIME)
 		text = slice_from(key, 1);
 	else if (text.len == 0)
 		text = is_string ? slice_of(json.data + 1, json.len - 2) : json;
+	if (c->op >= WHERE_LT && !c->is_quoted) {
+		if (c->time.length >= DAY && read_day(text, &t))
+			return test_period(c, t);
+		if (is_finer_clock(text, c->operand))
+			return truth_of(c->op,
+					compare_clocks(text, c->operand));
+	}
 	if (c->op < WHERE_LT)
 		is_certain = slice_eq(text, c->operand) ||
 			     !((c->is_time && notation_is_date(text)) ||
@@ -497,6 +573,7 @@ static void note_notation(struct condition *c, struct slice key)
 
 		s->has_own = s->has_own || spans_have(&s->own, key);
 		s->has_other |= span_has(s->other, key);
+		s->is_acquitted |= span_has(s->acquittal, key);
 	}
 }
 
@@ -553,12 +630,14 @@ __attribute__((flatten)) static bool dismisses_value(void *arg,
 {
 	const struct glimpse *g = arg;
 	struct condition *c = g->condition;
-	bool had_own[SUSPECTS_MAX], had_other[SUSPECTS_MAX], dismisses;
+	bool had_own[SUSPECTS_MAX], had_other[SUSPECTS_MAX];
+	bool was_acquitted[SUSPECTS_MAX], dismisses;
 	const size_t n = c->nsuspects;
 
 	for (size_t i = 0; i < n; i++) {
 		had_own[i] = c->suspects[i].has_own;
 		had_other[i] = c->suspects[i].has_other;
+		was_acquitted[i] = c->suspects[i].is_acquitted;
 	}
 	dismisses = test_value(c, json, g->room) == TRUTH_NO &&
 		    !buf_failed(g->room);
@@ -566,7 +645,9 @@ __attribute__((flatten)) static bool dismisses_value(void *arg,
 		struct suspect *s = &c->suspects[i];
 
 		dismisses &= s->has_own == had_own[i] &&
-			     s->has_other == had_other[i];
+			     s->has_other == had_other[i] &&
+			     s->is_acquitted == was_acquitted[i];
+		s->is_acquitted = was_acquitted[i];
 		s->has_own = had_own[i];
 		s->has_other = had_other[i];
 	}
@@ -612,14 +693,15 @@ static int sees_span(const struct condition *c, const struct scope *s,
 static const char *explain(const struct condition *c, enum suspicion kind)
 {
 	if (kind == SUSPECT_YEAR)
-		return "the member has numbers, and values like dates in that "
-		       "year; quote the value to find only the number, or use "
-		       "<= and >= to find both";
+		return "the member has numbers or codes, and values like dates "
+		       "in that year; quote the value to find only the number, "
+		       "or match a pattern with ~";
 	if (kind == SUSPECT_VERSION)
 		return c->op < WHERE_LT
 			       ? "the member has numbers with and without "
-				 "trailing zeros, like versions; quote the "
-				 "value to compare text"
+				 "trailing zeros, like versions; quote a "
+				 "version, or give an amount to >= and <= "
+				 "with three decimals"
 			       : "the member has numbers with and without "
 				 "trailing zeros, like versions; match "
 				 "versions with ~, or write an amount with "
@@ -648,7 +730,10 @@ static int check_suspect(const struct condition *c, const struct scope *s,
 	for (size_t i = 0;
 	     r == 0 && s->scan == NULL && x->has_other && i < x->own.n; i++)
 		r = sees_span(c, s, x->own.list[i], &x->has_own);
-	if (r != 0 || !x->has_other ||
+	if (r == 0 && s->scan == NULL && x->has_own &&
+	    x->acquittal.to.len != 0)
+		r = sees_span(c, s, x->acquittal, &x->is_acquitted);
+	if (r != 0 || !x->has_other || x->is_acquitted ||
 	    x->has_own == (x->kind == SUSPECT_NOTATION))
 		return r;
 	return err_set(KV_EDATA, "cannot decide '%s': %s",

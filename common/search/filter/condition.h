@@ -27,7 +27,7 @@ enum suspicion {
 	SUSPECT_NOTATION, /* week=9, if a week is 09 and none is 9 */
 	/* If there are values in both: */
 	SUSPECT_VERSION, /* v=1.1, if there is 1.10, and one of 1.1 to 1.9 */
-	SUSPECT_YEAR,	 /* code=4000, if there is 4000-01, and a number */
+	SUSPECT_YEAR, /* code=4000, if there is 4000-01, and 5000 or 4000-20 */
 };
 
 #define SUSPECTS_MAX 2u
@@ -37,7 +37,9 @@ struct suspect {
 	/* The keys in another notation than the operand's, and in its own. */
 	struct key_span other;
 	struct key_spans own;
-	bool has_other, has_own;
+	/* A key in here ends the suspicion. It is empty by default. */
+	struct key_span acquittal;
+	bool has_other, has_own, is_acquitted;
 };
 
 struct condition {
@@ -79,8 +81,9 @@ bool condition_dismisses(struct condition *c, struct slice value,
 static inline bool condition_is_settled(const struct condition *c)
 {
 	for (size_t i = 0; i < c->nsuspects; i++)
-		if (c->suspects[i].kind != SUSPECT_NOTATION ||
-		    !c->suspects[i].has_own)
+		if (!c->suspects[i].is_acquitted &&
+		    (c->suspects[i].kind != SUSPECT_NOTATION ||
+		     !c->suspects[i].has_own))
 			return false;
 	return c->has_member;
 }
@@ -93,6 +96,7 @@ static inline void condition_join(struct condition *c,
 	for (size_t i = 0; i < c->nsuspects; i++) {
 		c->suspects[i].has_other |= copy->suspects[i].has_other;
 		c->suspects[i].has_own |= copy->suspects[i].has_own;
+		c->suspects[i].is_acquitted |= copy->suspects[i].is_acquitted;
 	}
 }
 

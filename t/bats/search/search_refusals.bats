@@ -132,6 +132,10 @@ texts() {
 	refuses Mär --sort x
 	texts 2026-03-01T00:00Z 2026-03-01T01:00:00.000000000+01:00 2026-03-01T00:00Z
 	prints 'o:1 o:2' --sort x -n 2
+	texts '2026-03-31 23:00:00 +0200 CEST' '2026-04-01T00:30:00+02:00[Europe/Paris]'
+	prints o:2 -w 'x>=2026-04-01'
+	prints o:1 -w 'x<=2026-03'
+	refuses CEST -c -w 'x<2026-03-31T22:00'
 	texts 46082 46083
 	refuses 'no dates' -w x=2026-03
 }
@@ -192,6 +196,9 @@ check_notations() {
 	refuses 'like dates in that year' -c -w x!=4000
 	prints o:1 -w 'x="4000"'
 	prints o:4 -w x=5000
+	texts 4000-01 4000-20 5000-01
+	refuses 'like dates in that year' -c -w x=4000
+	prints 'o:1 o:2' -w 'x~4000-*'
 	texts 2026-01 2026-12 2027-01
 	prints 2 -c -w x=2026
 	texts 3.9 3.10 3.12
@@ -207,6 +214,23 @@ check_notations() {
 	texts 3.9 3.10 12.00
 	prints 'o:2 o:1 o:3' --sort x
 	prints 'o:1 o:3' -w 'x>3.500'
+	texts 3.9 3.10 3.1 3.05 3.5
+	prints 'o:1 o:5' -w 'x>=3.5'
+	prints 'o:2 o:3' -w x=3.1
+	texts 3.50 3.5 4
+	refuses 'three decimals' -c -w x=3.5
+	prints 'o:1 o:2' -w 'x>=3.500' -w 'x<=3.500'
+	texts 8.9 8.10 8.0 8 22.04
+	refuses 'like versions' -c -w 'x>=8.9'
+	texts 09:29:59 09:30:00 09:30:00.250 09:30:15 10:00:00
+	prints 'o:2 o:3 o:4 o:5' -w 'x>=09:30'
+	prints 'o:3 o:4 o:5' -w 'x>09:30:00'
+	prints 'o:1 o:2' -w 'x<=09:30'
+	prints o:1 -w 'x<09:30'
+	prints 5 -c -w 'x<24:00'
+	refuses 'cannot decide' -c -w 'x<45:00'
+	texts 09:30 58:10
+	refuses 'cannot decide' -c -w 'x<01:00:00'
 	texts 1984 Emma
 	run -1 kv-search -p o: -w 'x=""'
 	texts '' paid
@@ -218,7 +242,7 @@ check_notations() {
 	refuses 'empty cells' -c -w 'y=""'
 }
 
-@test "a year, a version and the empty string find no other values" {
+@test "a year, a version, a minute and the empty string find no other values" {
 	check_notations
 	unset KV_DIR
 	start_server --search o:
