@@ -573,9 +573,9 @@ static int next_csv(struct source *s, void *state, struct change *out)
 	if (!c->rows.is_open) {
 		r = begin(s, c);
 		/* Keys and values are assignments if the user has said so. */
-		s->has_rows |= c->header.key_names != NULL ||
-			       (!s->options->has_format &&
-				c->header.names.n == 0);
+		s->has_rows |=
+			c->header.key_names != NULL ||
+			(!s->options->has_format && c->header.names.n == 0);
 		if (r == 0 && c->header.value == CSV_WHOLE_ROW)
 			r = survey_sheet(s, c);
 	}

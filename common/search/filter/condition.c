@@ -175,10 +175,9 @@ static void acquit_amounts(struct condition *c)
 
 	if (point == NULL || !isdigit((unsigned char)*c->operand.data))
 		return;
-	first = extend(c,
-		       slice_of(c->operand.data,
-				(size_t)(point - c->operand.data)),
-		       ".1", 2);
+	first = extend(
+		c, slice_of(c->operand.data, (size_t)(point - c->operand.data)),
+		".1", 2);
 	at = c->keys.len;
 	(void)scalar_of_number(&c->keys, first);
 	span->to = slice_from(buf_slice(&c->keys), at);
@@ -730,8 +729,7 @@ static int check_suspect(const struct condition *c, const struct scope *s,
 	for (size_t i = 0;
 	     r == 0 && s->scan == NULL && x->has_other && i < x->own.n; i++)
 		r = sees_span(c, s, x->own.list[i], &x->has_own);
-	if (r == 0 && s->scan == NULL && x->has_own &&
-	    x->acquittal.to.len != 0)
+	if (r == 0 && s->scan == NULL && x->has_own && x->acquittal.to.len != 0)
 		r = sees_span(c, s, x->acquittal, &x->is_acquitted);
 	if (r != 0 || !x->has_other || x->is_acquitted ||
 	    x->has_own == (x->kind == SUSPECT_NOTATION))
