@@ -46,7 +46,7 @@ void build_flag_renew(const struct engine *e)
 	if (!e->has_build_flag)
 		return;
 	move_flag(fs_flags(e->setup.home.fs), flag_now(false));
-	if ((catalog_wants(&e->catalog) & INDEX_MEMBERS) == INDEX_MEMBERS)
+	if (engine_words_have_members(e))
 		move_flag(fs_flags(e->setup.home.fs), flag_now(true));
 }
 

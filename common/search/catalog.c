@@ -144,14 +144,11 @@ void catalog_prune(struct catalog *c)
 			remove_at(c, i);
 }
 
-void catalog_want(struct catalog *c, uint64_t more)
+void catalog_clear(struct catalog *c)
 {
-	c->wants |= more;
-	if ((c->wants & INDEX_WORDS) != 0 && (c->wants & INDEX_MEMBERS) != 0)
-		c->wants |= INDEX_MEMBERS;
-	for (unsigned i = 0; i < c->n; i++)
-		if ((c->parts[i]->flags & catalog_wants(c)) != 0)
-			catalog_prune(c);
+	while (c->n != 0)
+		remove_at(c, c->n - 1);
+	c->wants = 0;
 }
 
 /* ---- gaps ---- */

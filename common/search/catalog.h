@@ -39,9 +39,8 @@ static inline uint64_t catalog_wants(const struct catalog *c)
 	return c->values_failed ? c->wants & INDEX_WORDS : c->wants;
 }
 
-/* Adds to what is wanted. An index of words gets all members or none, so that
- * it is built twice at most. */
-void catalog_want(struct catalog *c, uint64_t more);
+/* Removes all parts, and wants nothing. */
+void catalog_clear(struct catalog *c);
 
 /* Removes the parts that are damaged, lack something that is wanted, or have
  * no extent that holds. */

@@ -17,6 +17,10 @@
  *	filter/	    conditions, order and groups by JSON members
  *	vector/	    dense vectors
  *
+ * There are two indexes, each with its own catalog. One has the words, and all
+ * members or none. If it has none, filters use the other, which has only the
+ * members that they name. So a filter never has the words indexed again.
+ *
  * Only the store's owner changes the engine. Jobs and searches take references
  * to immutable parts and a view when they begin, and run on any thread. When
  * they end, they hand new parts to the catalog. There are no locks.
@@ -34,6 +38,12 @@
 
 struct merge_job;
 
+enum { CATALOG_WORDS, CATALOG_MEMBERS, CATALOGS };
+
+#define CATALOGS_FOREACH(c, e)                            \
+	for (typeof(&(e)->catalogs[0]) c = (e)->catalogs; \
+	     c < (e)->catalogs + CATALOGS; c++)
+
 struct engine {
 	struct secondary secondary;
 
@@ -48,7 +58,7 @@ struct engine {
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
 	void *progress_arg;
 
-	bool wanted; /* the catalog wants something */
+	bool wanted; /* a catalog wants something */
 	bool loaded; /* from then on, the next four do not change */
 	struct part_setup setup;
 	struct buf signature, attached_with;
@@ -58,8 +68,9 @@ struct engine {
 	_Atomic uint64_t
 		read; /* bytes of the log, since the store was opened */
 
-	struct catalog catalog; /* its store is NULL while detached */
-	uint64_t asked;		/* members, by filters: see filter_path.c */
+	struct store *store; /* NULL while detached */
+	struct catalog catalogs[CATALOGS];
+	uint64_t asked; /* members, by filters: see filter_path.c */
 	struct merge_job *merges[2]; /* of parts in memory, and of files */
 	bool working;		     /* a job is under way */
 	bool has_build_flag;
@@ -88,13 +99,23 @@ static inline struct engine *engine_of(struct secondary *x)
 
 /* ---- search.c ---- */
 
-/* See catalog_want(). */
-void engine_want(struct engine *e, uint64_t more);
+/* Adds to what the catalog wants, and removes the parts that lack it. */
+void engine_want(struct engine *e, struct catalog *c, uint64_t more);
+void engine_want_words(struct engine *e);
 /* Whether STORE_SEARCH_FILE should exist. */
 static inline bool engine_wants_words(const struct engine *e)
 {
-	return (e->catalog.wants & INDEX_WORDS) != 0;
+	return e->catalogs[CATALOG_WORDS].wants != 0;
 }
+
+static inline bool engine_words_have_members(const struct engine *e)
+{
+	return (catalog_wants(&e->catalogs[CATALOG_WORDS]) & INDEX_MEMBERS) !=
+	       0;
+}
+
+/* Prunes both catalogs, and empties that of members if it has no use. */
+void engine_prune(struct engine *e);
 
 /* Whether parts in memory have used up their share of the budget. Any thread.
  */
@@ -137,8 +158,10 @@ bool load_settings_are_damaged(const struct secondary_home *home);
 /* ---- verify.c ---- */
 
 /* Puts finished copies of files to use, and frees those that memory is too
- * short for. Returns a part that is worth a copy, or NULL. */
-struct part *verify_update_copies(struct engine *e);
+ * short for. Returns the bytes that are left for more. */
+uint64_t verify_update_copies(struct engine *e);
+/* A part that is worth a copy, or NULL. */
+struct part *verify_choose_copy(const struct catalog *c, uint64_t room);
 /* Makes that copy. Any thread, with a reference, after part.copied was set. */
 void verify_copy(struct part *p);
 /* See secondary_ops.scrub_begin. */
@@ -159,7 +182,7 @@ struct indexer {
 
 /* KV_ENOMEM. Release it in any case. */
 MUST_CHECK int indexer_init(struct indexer *x, struct engine *e,
-			    const struct log_view *view);
+			    struct catalog *c, const struct log_view *view);
 void indexer_release(struct indexer *x);
 /* Indexes the next batch. *out is NULL if nothing was left. Any thread. */
 MUST_CHECK int indexer_next(struct indexer *x, struct part **out);
@@ -174,7 +197,7 @@ MUST_CHECK int indexer_check_holes(const struct engine *e,
 enum filter_path { FILTER_INDEX, FILTER_PASS, FILTER_PASS_AND_STEP };
 
 /* For a query that only filters. *step is in bytes of the log to index. */
-enum filter_path filter_path_choose(struct engine *e,
+enum filter_path filter_path_choose(struct engine *e, struct catalog *c,
 				    const struct search_query *q,
 				    uint64_t *step);
 /* Appends the scan_ranges of a pass. KV_ENOMEM. */
@@ -193,6 +216,7 @@ void build_flag_end(struct engine *e);
 /* ---- plan.c ---- */
 
 struct plan {
+	struct catalog *catalog;	   /* set by the caller */
 	struct part *inputs[MERGE_INPUTS]; /* in the catalog's order */
 	unsigned n;
 	bool to_file;

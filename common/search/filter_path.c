@@ -91,9 +91,10 @@ static uint64_t exchange_asked(const struct secondary_home *home, uint64_t bits)
 	return before & INDEX_MEMBERS;
 }
 
-static bool is_repeated(struct engine *e, uint64_t bits)
+static bool is_repeated(struct engine *e, const struct catalog *c,
+			uint64_t bits)
 {
-	uint64_t before = e->asked | e->catalog.wants;
+	uint64_t before = e->asked | c->wants;
 
 	if ((bits & ~before) != 0 && e->standalone && may_save(&e->setup.home))
 		before |= exchange_asked(&e->setup.home, bits);
@@ -101,20 +102,19 @@ static bool is_repeated(struct engine *e, uint64_t bits)
 	return (bits & ~before) == 0;
 }
 
-enum filter_path filter_path_choose(struct engine *e,
+enum filter_path filter_path_choose(struct engine *e, struct catalog *c,
 				    const struct search_query *q,
 				    uint64_t *step)
 {
-	struct catalog *c = &e->catalog;
 	uint64_t bits = members_of(q);
 	bool is_own =
 		(bits & ~e->asked) == 0; /* this process has asked before */
 
 	*step = e->batch;
 	if (bits == 0 || store_is_narrowed(c->store) || c->values_failed ||
-	    !is_repeated(e, bits))
+	    !is_repeated(e, c, bits))
 		return FILTER_PASS;
-	engine_want(e, (bits & ~c->wants) != 0 ? e->asked : bits);
+	engine_want(e, c, (bits & ~c->wants) != 0 ? e->asked : bits);
 	if (e->standalone && (c->wants & INDEX_WORDS) == 0)
 		*step = MAX(*step, catalog_backlog(
 					   &(struct catalog){.store = c->store})

@@ -16,15 +16,15 @@
 
 #include <sys/param.h>
 
-int indexer_init(struct indexer *x, struct engine *e,
+int indexer_init(struct indexer *x, struct engine *e, struct catalog *c,
 		 const struct log_view *view)
 {
 	*x = (struct indexer){.engine = e,
 			      .view = view,
-			      .order = e->catalog.next_order++,
+			      .order = c->next_order++,
 			      .skips_dead = e->skips_dead,
-			      .wants = catalog_wants(&e->catalog)};
-	return catalog_gaps(&e->catalog, &x->gaps);
+			      .wants = catalog_wants(c)};
+	return catalog_gaps(c, &x->gaps);
 }
 
 void indexer_release(struct indexer *x)

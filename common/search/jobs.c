@@ -36,6 +36,7 @@ int job_result(const struct job *job)
 
 struct index_job {
 	struct job job;
+	struct catalog *catalog;
 	struct log_view *view;
 	struct indexer indexer;
 	struct part *made;
@@ -63,15 +64,15 @@ static int index_end(struct engine *e, struct job *job)
 	e->stalled = j->made == NULL;
 	if (j->made != NULL) {
 		j->made->refs++;
-		(void)catalog_add(&e->catalog,
+		(void)catalog_add(j->catalog,
 				  j->made); /* or a search was first */
-		catalog_put(&e->catalog, j->made);
+		catalog_put(j->catalog, j->made);
 	}
 	index_free(j);
 	return 0;
 }
 
-static struct job *index_begin(struct engine *e)
+static struct job *index_begin(struct engine *e, struct catalog *c)
 {
 	struct index_job *j = calloc(1, sizeof(*j));
 
@@ -79,8 +80,9 @@ static struct job *index_begin(struct engine *e)
 		return NULL;
 	j->job.run = index_run;
 	j->job.end = index_end;
-	if (log_view_open(&j->view, e->catalog.store, VIEW_KEEP) == 0 &&
-	    indexer_init(&j->indexer, e, j->view) == 0)
+	j->catalog = c;
+	if (log_view_open(&j->view, e->store, VIEW_KEEP) == 0 &&
+	    indexer_init(&j->indexer, e, c, j->view) == 0)
 		return &j->job;
 	index_free(j);
 	e->stalled = true;
@@ -115,13 +117,13 @@ static void merge_run(struct job *job)
 	}
 }
 
-static void merge_free(struct engine *e, struct merge_job *j)
+static void merge_free(struct merge_job *j)
 {
 	part_merge_free(j->merge);
 	log_view_close(j->view);
 	for (unsigned i = 0; i < j->plan.n; i++) {
 		j->plan.inputs[i]->merging = false;
-		catalog_put(&e->catalog, j->plan.inputs[i]);
+		catalog_put(j->plan.catalog, j->plan.inputs[i]);
 	}
 	*j->place = NULL;
 	free(j);
@@ -133,15 +135,16 @@ static int merge_step_end(struct engine *e, struct job *job)
 	struct merge_job *j = (struct merge_job *)job;
 	int r = job->result != KV_EDAMAGED ? job_result(job) : 0;
 
+	(void)e;
 	if (j->made != NULL) {
 		j->made->refs++;
 		if (j->lost_pages == fs_lost_pages())
-			catalog_replace(&e->catalog, j->plan.inputs, j->plan.n,
-					j->made);
-		catalog_put(&e->catalog, j->made);
+			catalog_replace(j->plan.catalog, j->plan.inputs,
+					j->plan.n, j->made);
+		catalog_put(j->plan.catalog, j->made);
 	}
 	if (j->merge == NULL) {
-		merge_free(e, j);
+		merge_free(j);
 	} else if (!part_merge_needs_view(j->merge)) {
 		log_view_close(j->view);
 		j->view = NULL;
@@ -166,11 +169,11 @@ static struct job *merge_job_new(struct engine *e, struct merge_job **place,
 		plan->inputs[i]->refs++;
 	}
 	*place = j;
-	if (log_view_open(&j->view, e->catalog.store, kind) == 0 &&
+	if (log_view_open(&j->view, e->store, kind) == 0 &&
 	    part_merge_new(&j->merge, &e->setup, plan->inputs, plan->n,
 			   j->view) == 0)
 		return &j->job;
-	merge_free(e, j);
+	merge_free(j);
 	return NULL;
 }
 
@@ -179,12 +182,16 @@ static struct job *merge_next_step(struct engine *e, bool files, unsigned least,
 				   enum view_kind kind)
 {
 	struct merge_job **place = &e->merges[files];
-	struct plan plan;
 
 	if (*place != NULL)
 		return &(*place)->job;
-	if (files ? plan_files(e, least, &plan) : plan_memory(e, least, &plan))
-		return merge_job_new(e, place, &plan, kind);
+	CATALOGS_FOREACH (c, e) {
+		struct plan plan = {.catalog = c};
+
+		if (files ? plan_files(e, least, &plan)
+			  : plan_memory(e, least, &plan))
+			return merge_job_new(e, place, &plan, kind);
+	}
 	return NULL;
 }
 
@@ -231,7 +238,7 @@ static bool must_note(const struct engine *e)
 }
 
 /* One file at a time, as deleting a large one takes long. */
-static struct job *file_begin(struct engine *e)
+static struct job *file_begin(struct engine *e, struct catalog *c)
 {
 	struct file_job *j = calloc(1, sizeof(*j));
 
@@ -241,9 +248,9 @@ static struct job *file_begin(struct engine *e)
 	j->job.end = file_end;
 	j->engine = e;
 	j->notes_settings = must_note(e);
-	j->trash = e->catalog.trash;
+	j->trash = c->trash;
 	if (j->trash != NULL) {
-		e->catalog.trash = j->trash->next;
+		c->trash = j->trash->next;
 		j->trash->next = NULL;
 	}
 	return &j->job;
@@ -254,34 +261,41 @@ static struct job *file_begin(struct engine *e)
 static bool is_quiet(const struct engine *e)
 {
 	return e->quiet_searches >= QUIET_SEARCHES &&
-	       e->changes == store_live_changes(e->catalog.store);
+	       e->changes == store_live_changes(e->store);
 }
 
-/* While the store is busy, a smaller backlog is left to the next search. */
-static bool indexing_is_due(const struct engine *e, bool busy)
+/* NULL: no indexing is due. While the store is busy, a smaller backlog is left
+ * to the next search. Words come first, because searches wait for them. */
+static struct catalog *find_behind(struct engine *e, bool busy)
 {
-	return !e->stalled && e->catching_up == 0 && !engine_is_full(e) &&
-	       catalog_backlog(&e->catalog).durable >=
-		       (busy ? e->batch : e->backlog);
+	if (e->stalled || e->catching_up != 0 || engine_is_full(e))
+		return NULL;
+	CATALOGS_FOREACH (c, e)
+		if (c->wants != 0 && catalog_backlog(c).durable >=
+					     (busy ? e->batch : e->backlog))
+			return c;
+	return NULL;
 }
 
 struct job *jobs_next(struct engine *e, bool busy)
 {
 	struct job *job = NULL;
-	bool behind, quiet;
+	struct catalog *behind;
+	bool quiet;
 
 	if (!e->loaded)
 		return e->lazy && !e->wanted ? NULL : load_begin(e);
 	if (!e->wanted)
 		return NULL;
 	engine_distrust(e);
-	catalog_prune(&e->catalog);
+	engine_prune(e);
 	verify_update_copies(e);
-	if (must_note(e) || e->catalog.trash != NULL)
-		return file_begin(e);
-	if (!store_prepare_live(e->catalog.store))
+	CATALOGS_FOREACH (c, e)
+		if (must_note(e) || c->trash != NULL)
+			return file_begin(e, c);
+	if (!store_prepare_live(e->store))
 		return NULL;
-	behind = indexing_is_due(e, busy);
+	behind = find_behind(e, busy);
 	quiet = !behind && is_quiet(e);
 	job = merge_next_step(e, false,
 			      behind  ? FAN_IN
@@ -292,7 +306,7 @@ struct job *jobs_next(struct engine *e, bool busy)
 	    (!behind || (e->awaited == 0 && ++e->turn % MERGE_TURN == 0)))
 		job = merge_next_step(e, true, quiet ? FAN_IN_QUIET : FAN_IN,
 				      VIEW_KEEP);
-	return job == NULL && behind ? index_begin(e) : job;
+	return job == NULL && behind ? index_begin(e, behind) : job;
 }
 
 /* False: there was no job, or it failed. */
@@ -304,14 +318,16 @@ static bool run_in_place(struct engine *e, struct job *job)
 	job->run(job);
 	if (job->end(e, job) != 0)
 		return false;
-	catalog_prune(&e->catalog);
+	engine_prune(e);
 	return true;
 }
 
 static void empty_trash(struct engine *e)
 {
-	delete_parts(e, e->catalog.trash);
-	e->catalog.trash = NULL;
+	CATALOGS_FOREACH (c, e) {
+		delete_parts(e, c->trash);
+		c->trash = NULL;
+	}
 }
 
 /* Bounds the steps of one call, in case merges fail without an error. */
@@ -319,7 +335,7 @@ static void empty_trash(struct engine *e)
 
 void jobs_merge_in_place(struct engine *e)
 {
-	catalog_prune(&e->catalog);
+	engine_prune(e);
 	for (int files = 0; files < 2; files++)
 		for (unsigned i = 0;
 		     i < IN_PLACE_STEPS &&
@@ -330,10 +346,10 @@ void jobs_merge_in_place(struct engine *e)
 	empty_trash(e);
 }
 
-static bool save_some(struct engine *e)
+static bool save_some(struct engine *e, struct catalog *c)
 {
-	unsigned before = e->catalog.n;
-	struct plan plan;
+	unsigned before = c->n;
+	struct plan plan = {.catalog = c};
 	bool saved;
 
 	if (!plan_save(e, &plan) ||
@@ -342,7 +358,7 @@ static bool save_some(struct engine *e)
 	do
 		saved = run_in_place(e, &e->merges[0]->job);
 	while (e->merges[0] != NULL);
-	return saved && e->catalog.n < before;
+	return saved && c->n < before;
 }
 
 void jobs_wind_up(struct engine *e)
@@ -351,17 +367,17 @@ void jobs_wind_up(struct engine *e)
 
 	for (int i = 0; i < 2; i++)
 		if (e->merges[i] != NULL)
-			merge_free(e, e->merges[i]);
-	if (e->loaded && e->wanted &&
-	    store_failed(e->catalog.store, &why) == 0) {
+			merge_free(e->merges[i]);
+	if (e->loaded && e->wanted && store_failed(e->store, &why) == 0) {
 		/* A full disk may have refused a server's settings. */
 		if (engine_wants_words(e) && (!e->noted || !e->keeps_stem))
 			load_note_settings(e);
 		e->noted = engine_wants_words(e);
 		engine_distrust(e);
-		catalog_prune(&e->catalog);
-		while (save_some(e))
-			;
+		engine_prune(e);
+		CATALOGS_FOREACH (c, e)
+			while (save_some(e, c))
+				;
 		if (e->standalone)
 			jobs_merge_in_place(e);
 	}

@@ -41,7 +41,7 @@ struct load_job {
 	struct buf signature;
 	struct buf ids; /* of the files */
 	uint64_t next_id;
-	struct part *parts; /* a list, the oldest first */
+	struct part *parts[CATALOGS]; /* lists, the oldest first */
 };
 
 static const char *language_of(const struct load_job *j)
@@ -108,7 +108,7 @@ void search_save_settings(struct secondary *engine)
 {
 	const struct engine *e = engine_of(engine);
 
-	if (e != NULL && e->catalog.store != NULL && engine_wants_words(e) &&
+	if (e != NULL && e->store != NULL && engine_wants_words(e) &&
 	    !e->keeps_stem)
 		load_note_settings(e);
 }
@@ -154,6 +154,11 @@ static void note_file(void *arg, const char *name)
 	buf_append(&j->ids, &id, sizeof(id));
 }
 
+static unsigned catalog_of(const struct part *p)
+{
+	return (p->flags & INDEX_WORDS) == 0 ? CATALOG_WORDS : CATALOG_MEMBERS;
+}
+
 static bool overlaps(const struct part *list, const struct extent *x)
 {
 	for (const struct part *p = list; p != NULL; p = p->next)
@@ -167,7 +172,8 @@ static bool overlaps(const struct part *list, const struct extent *x)
 
 /* Whether the segment is the one that was read, up to there. A damaged extent
  * is read again, as it may have healed. */
-static bool bind_extent(const struct load_job *j, struct extent *x)
+static bool bind_extent(const struct load_job *j, const struct part *list,
+			struct extent *x)
 {
 	for (unsigned slot = 0; slot < j->view->n; slot++) {
 		const struct view_segment *vs = &j->view->segments[slot];
@@ -178,7 +184,7 @@ static bool bind_extent(const struct load_job *j, struct extent *x)
 		    x->to > vs->durable || x->record < SEGMENT_RECORDS_AT ||
 		    x->record + RECORD_HEADER > x->to ||
 		    get_le64(vs->base + x->record) != x->checksum ||
-		    overlaps(j->parts, x))
+		    overlaps(list, x))
 			return false;
 		x->slot = slot;
 		x->epoch = vs->epoch;
@@ -232,12 +238,13 @@ static void open_part(struct load_job *j, uint64_t id, const char *path)
 	}
 	r = part_of_file(&p, file, id);
 	if (r == 0 && is_usable(j, p)) {
-		p->next = j->parts;
-		j->parts = p;
+		struct part **list = &j->parts[catalog_of(p)];
+
+		p->next = *list;
 		for (uint32_t i = 0; i < p->nextents; i++)
-			bound += bind_extent(j, &p->extents[i]);
-		if (bound == 0)
-			j->parts = p->next;
+			bound += bind_extent(j, p, &p->extents[i]);
+		if (bound != 0)
+			*list = p;
 	}
 	if (bound != 0) {
 		file_unpin(file, path);
@@ -318,11 +325,15 @@ static int adopt(struct engine *e, struct load_job *j)
 	e->setup.signature = buf_slice(&e->signature);
 	atomic_store(&e->ids, j->next_id);
 	if (j->searched || strcmp(j->noted, j->language) != 0)
-		engine_want(e, INDEX_WORDS);
+		engine_want_words(e);
 	e->noted = j->searched && strcmp(j->noted, j->language) == 0;
-	while (j->parts != NULL && catalog_add(&e->catalog, j->parts))
-		j->parts = j->parts->next;
-	e->wanted = e->catalog.wants != 0;
+	e->wanted = false;
+	for (unsigned i = 0; i < CATALOGS; i++) {
+		while (j->parts[i] != NULL &&
+		       catalog_add(&e->catalogs[i], j->parts[i]))
+			j->parts[i] = j->parts[i]->next;
+		e->wanted |= e->catalogs[i].wants != 0;
+	}
 	e->loaded = true;
 	return 0;
 }
@@ -334,12 +345,13 @@ static int load_end(struct engine *e, struct job *job)
 
 	if (r == 0 && !e->loaded) /* or a search was first */
 		r = adopt(e, j);
-	while (j->parts != NULL) {
-		struct part *p = j->parts;
+	for (unsigned i = 0; i < CATALOGS; i++)
+		while (j->parts[i] != NULL) {
+			struct part *p = j->parts[i];
 
-		j->parts = p->next;
-		part_free(p);
-	}
+			j->parts[i] = p->next;
+			part_free(p);
+		}
 	buf_release(&j->signature);
 	buf_release(&j->ids);
 	log_view_close(j->view);
@@ -362,7 +374,7 @@ struct job *load_begin(struct engine *e)
 	j->next_id = 1;
 	snprintf(j->language, sizeof(j->language), "%s",
 		 e->language != NULL ? e->language : "");
-	if (log_view_open(&j->view, e->catalog.store, VIEW_LOG) == 0)
+	if (log_view_open(&j->view, e->store, VIEW_LOG) == 0)
 		return &j->job;
 	free(j);
 	return NULL;

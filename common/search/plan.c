@@ -124,14 +124,14 @@ static uint64_t docs_before(const struct part *p, uint32_t extent)
  * it was made. The second is estimated from the segments' accounts, which a
  * store without a server does not keep.
  */
-static bool is_half_dead(const struct engine *e, struct part *p)
+static bool is_half_dead(const struct engine *e, const struct catalog *c,
+			 struct part *p)
 {
 	uint64_t gone = 0;
 	double live = 0;
 
 	for (uint32_t i = 0; i < p->nextents; i++) {
-		const struct segment *seg =
-			catalog_segment(&e->catalog, &p->extents[i]);
+		const struct segment *seg = catalog_segment(c, &p->extents[i]);
 		uint64_t weight = p->extents[i].words + docs_before(p, i + 1) -
 				  docs_before(p, i);
 
@@ -150,13 +150,13 @@ static bool is_half_dead(const struct engine *e, struct part *p)
 static uint64_t take_garbage(const struct engine *e, bool files,
 			     struct plan *plan)
 {
-	const struct catalog *c = &e->catalog;
+	const struct catalog *c = plan->catalog;
 
 	for (unsigned i = 0; i < c->n; i++) {
 		struct part *p = c->parts[i];
 
 		if ((p->id != 0) == files && !p->merging &&
-		    is_half_dead(e, p) && is_durable(c, p))
+		    is_half_dead(e, c, p) && is_durable(c, p))
 			return take_inputs(c, &p, 1, plan);
 	}
 	return 0;
@@ -173,7 +173,7 @@ static uint64_t take_all(const struct catalog *c, const struct candidates *list,
 
 bool plan_memory(const struct engine *e, unsigned least, struct plan *plan)
 {
-	const struct catalog *c = &e->catalog;
+	const struct catalog *c = plan->catalog;
 	struct candidates list;
 	uint64_t bytes;
 
@@ -196,8 +196,8 @@ bool plan_files(const struct engine *e, unsigned least, struct plan *plan)
 	struct candidates list;
 	uint64_t bytes;
 
-	list_candidates(&e->catalog, true, &list);
-	bytes = take_similar(&e->catalog, &list, least, plan);
+	list_candidates(plan->catalog, true, &list);
+	bytes = take_similar(plan->catalog, &list, least, plan);
 	if (bytes == 0)
 		bytes = take_garbage(e, true, plan);
 	plan->to_file = true;
@@ -209,8 +209,8 @@ bool plan_save(const struct engine *e, struct plan *plan)
 	struct candidates list;
 	uint64_t bytes, covered = 0;
 
-	list_candidates(&e->catalog, false, &list);
-	bytes = take_all(&e->catalog, &list, plan);
+	list_candidates(plan->catalog, false, &list);
+	bytes = take_all(plan->catalog, &list, plan);
 	for (unsigned i = 0; i < plan->n; i++)
 		for (uint32_t j = 0; j < plan->inputs[i]->nextents; j++)
 			covered += plan->inputs[i]->extents[j].to -

@@ -17,10 +17,33 @@
 #define PARTS_SHARE 8u
 #define PARTS_BYTES_MAX ((size_t)128 << 20)
 
-void engine_want(struct engine *e, uint64_t more)
+void engine_prune(struct engine *e)
+{
+	struct catalog *members = &e->catalogs[CATALOG_MEMBERS];
+
+	if (engine_words_have_members(e) || members->values_failed)
+		catalog_clear(members);
+	CATALOGS_FOREACH (c, e)
+		catalog_prune(c);
+}
+
+void engine_want(struct engine *e, struct catalog *c, uint64_t more)
 {
 	e->wanted = true;
-	catalog_want(&e->catalog, more);
+	c->wants |= more;
+	for (unsigned i = 0; i < c->n; i++)
+		if ((c->parts[i]->flags & catalog_wants(c)) != 0)
+			engine_prune(e);
+}
+
+/* One index of both is cheaper to keep current than two. So a process that has
+ * filtered includes the members, unless that would rebuild the words. */
+void engine_want_words(struct engine *e)
+{
+	bool has_members = e->asked != 0 && !engine_wants_words(e);
+
+	engine_want(e, &e->catalogs[CATALOG_WORDS],
+		    INDEX_WORDS | (has_members ? INDEX_MEMBERS : 0));
 }
 
 /* ---- limits ---- */
@@ -46,8 +69,9 @@ void engine_distrust(struct engine *e)
 {
 	uint64_t lost = fs_lost_pages();
 
-	for (unsigned i = 0; lost != e->lost_pages && i < e->catalog.n; i++)
-		part_distrust(e->catalog.parts[i]);
+	CATALOGS_FOREACH (c, e)
+		for (unsigned i = 0; lost != e->lost_pages && i < c->n; i++)
+			part_distrust(c->parts[i]);
 	e->lost_pages = lost;
 }
 
@@ -66,7 +90,9 @@ static void attach(struct secondary *x, struct store *s)
 	struct engine *e = engine_of(x);
 	struct memory_budget *budget = store_memory_budget(s);
 
-	e->catalog.store = s;
+	e->store = s;
+	CATALOGS_FOREACH (c, e)
+		c->store = s;
 	e->setup = (struct part_setup){
 		.home = store_secondary_home(s),
 		.ids = &e->ids,
@@ -85,11 +111,15 @@ static void attach(struct secondary *x, struct store *s)
 static void detach(struct secondary *x)
 {
 	struct engine *e = engine_of(x);
-	uint64_t wants = e->catalog.wants;
 
 	jobs_wind_up(e);
-	catalog_release(&e->catalog);
-	e->catalog.wants = wants;
+	CATALOGS_FOREACH (c, e) {
+		uint64_t wants = c->wants;
+
+		catalog_release(c);
+		c->wants = wants;
+	}
+	e->store = NULL;
 	e->loaded = e->stalled = false;
 	e->awaited = e->quiet_searches = e->quiet_hits = 0;
 	atomic_store(&e->read, 0);
@@ -193,7 +223,7 @@ static int set_options(struct engine *e, const struct search_options *o)
 	e->progress_arg = o->progress_arg;
 	if (o->eager || o->nprefixes != 0 || o->stem != NULL ||
 	    e->embedder.dims != 0)
-		engine_want(e, INDEX_WORDS);
+		engine_want_words(e);
 	return r != 0 ? r : set_prefixes(e, o);
 }
 
@@ -243,27 +273,37 @@ void search_free(struct secondary *engine)
 	free(e);
 }
 
-void search_stats(struct secondary *engine, struct search_stats *stats)
+/* Both indexes have the same values, so only one of them counts those. */
+static void add_stats(const struct catalog *c, bool counts_values,
+		      struct search_stats *stats)
 {
-	const struct engine *e = engine_of(engine);
-	const struct catalog *c = &e->catalog;
-
-	*stats = (struct search_stats){.read = atomic_load(&e->read),
-				       .parts = c->n};
-	if (c->store == NULL || !e->wanted)
-		return;
-	stats->waiting = catalog_backlog(c).bytes;
-	stats->suspended = e->stalled || (engine_is_full(e) &&
-					  !engine_may_write(e, e->batch));
+	if (c->wants != 0)
+		stats->waiting = MAX(stats->waiting, catalog_backlog(c).bytes);
 	for (unsigned i = 0; i < c->n; i++) {
 		const struct part *p = c->parts[i];
 
-		stats->values += p->docs;
+		stats->parts++;
 		stats->words += p->terms;
 		*(p->id != 0 ? &stats->disk : &stats->memory) += p->size;
 		stats->memory += p->copied ? p->size : 0;
+		if (!counts_values)
+			continue;
+		stats->values += p->docs;
 		for (uint32_t j = 0; j < p->nextents; j++)
 			if (catalog_segment(c, &p->extents[j]) != NULL)
 				stats->left_out += p->extents[j].left_out;
 	}
+}
+
+void search_stats(struct secondary *engine, struct search_stats *stats)
+{
+	const struct engine *e = engine_of(engine);
+
+	*stats = (struct search_stats){.read = atomic_load(&e->read)};
+	if (e->store == NULL || !e->wanted)
+		return;
+	stats->suspended = e->stalled || (engine_is_full(e) &&
+					  !engine_may_write(e, e->batch));
+	add_stats(&e->catalogs[CATALOG_WORDS], true, stats);
+	add_stats(&e->catalogs[CATALOG_MEMBERS], !engine_wants_words(e), stats);
 }

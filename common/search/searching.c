@@ -23,6 +23,7 @@
 struct secondary_search {
 	struct job job; /* only its result */
 	struct engine *engine;
+	struct catalog *catalog; /* the one that it uses */
 	struct log_view *view;
 	struct scope scope;
 	struct log_scan scan;
@@ -46,8 +47,10 @@ struct secondary_search {
 /* Until then, the index is spared the size and the time of the values. */
 void searching_expect_filter(struct secondary *x)
 {
-	engine_of(x)->catalog.values_failed = false;
-	engine_want(engine_of(x), INDEX_WORDS | INDEX_MEMBERS);
+	struct catalog *c = &engine_of(x)->catalogs[CATALOG_WORDS];
+
+	c->values_failed = false;
+	engine_want(engine_of(x), c, INDEX_WORDS | INDEX_MEMBERS);
 }
 
 /* The first search waits for as many bytes as there were when it came, however
@@ -57,10 +60,10 @@ bool searching_lags(struct secondary *x)
 	struct engine *e = engine_of(x);
 	struct backlog backlog;
 
-	engine_want(e, INDEX_WORDS);
+	engine_want_words(e);
 	if (!e->loaded || e->catching_up != 0)
 		return true;
-	backlog = catalog_backlog(&e->catalog);
+	backlog = catalog_backlog(&e->catalogs[CATALOG_WORDS]);
 	if (e->stalled || engine_is_full(e) ||
 	    backlog.bytes <= BACKLOG_LAG * e->backlog ||
 	    backlog.durable < e->batch)
@@ -107,11 +110,11 @@ static void add_part(struct secondary_search *s, struct part *p,
 static int share_parts(struct secondary_search *s)
 {
 	struct engine *e = s->engine;
-	const struct catalog *c = &e->catalog;
+	const struct catalog *c = s->catalog;
 	uint64_t docs = 0;
 	int r = reserve_parts(s, c->n + 1);
 
-	s->to_copy = verify_update_copies(e);
+	s->to_copy = verify_choose_copy(c, verify_update_copies(e));
 	if (s->to_copy != NULL)
 		s->to_copy->copied = true;
 	if (e->changes != s->view->changes)
@@ -160,8 +163,7 @@ static int begin_pass(struct secondary_search *s)
 	s->scan.prefixes = buf_slice(&s->engine->prefixes);
 	s->scope.scan = &s->scan;
 	s->scope.docs = SIZE_MAX / 4; /* unknown */
-	return filter_path_list_ranges(s->engine->catalog.store,
-				       &s->scan.ranges);
+	return filter_path_list_ranges(s->engine->store, &s->scan.ranges);
 }
 
 static int take_store(struct secondary_search *s)
@@ -170,33 +172,37 @@ static int take_store(struct secondary_search *s)
 	struct slice like = s->scope.query->like;
 	enum filter_path path = FILTER_INDEX;
 	uint64_t step = 0;
-	int r = log_view_open(&s->view, e->catalog.store, VIEW_NOW);
+	int r = log_view_open(&s->view, e->store, VIEW_NOW);
 
 	if (r == 0 && like.len != 0)
-		r = store_locate(e->catalog.store, like, &s->like.slot,
+		r = store_locate(e->store, like, &s->like.slot,
 				 &s->like.offset);
 	if (r != 0)
 		return r;
 	s->scope.view = s->view;
 	if (search_only_filters(s->scope.query)) {
-		path = filter_path_choose(e, s->scope.query, &step);
+		if (!engine_words_have_members(e))
+			s->catalog = &e->catalogs[CATALOG_MEMBERS];
+		path = filter_path_choose(e, s->catalog, s->scope.query, &step);
 	} else {
 		e->awaited = 0;
-		engine_want(e, INDEX_WORDS);
+		engine_want_words(e);
 		if (search_filters(s->scope.query))
 			searching_expect_filter(&e->secondary);
 	}
 	r = path == FILTER_INDEX ? share_parts(s) : begin_pass(s);
 	if (r != 0 || path == FILTER_PASS)
 		return r;
-	s->backlog = path == FILTER_INDEX ? catalog_backlog(&e->catalog).bytes
-					  : step;
+	s->backlog =
+		path == FILTER_INDEX ? catalog_backlog(s->catalog).bytes : step;
 	if (s->backlog > e->backlog &&
 	    (r = build_flag_take(e, s->scope.query)) != 0)
 		return r;
 	s->catches_up = s->backlog > BACKLOG_LAG * e->backlog;
 	e->catching_up += s->catches_up;
-	return s->backlog != 0 ? indexer_init(&s->indexer, e, s->view) : 0;
+	return s->backlog != 0
+		       ? indexer_init(&s->indexer, e, s->catalog, s->view)
+		       : 0;
 }
 
 static int check_prefix(const struct engine *e, struct slice prefix)
@@ -233,6 +239,7 @@ int searching_begin(struct secondary *x, const struct search_query *query,
 	if (s == NULL)
 		return no_memory();
 	s->engine = e;
+	s->catalog = &e->catalogs[CATALOG_WORDS];
 	s->scope.query = query;
 	s->scope.budget = e->setup.budget;
 	s->lost_pages = e->lost_pages;
@@ -470,8 +477,8 @@ static void hand_over(struct secondary_search *s)
 
 		if (i >= s->shared &&
 		    (p->id != 0 || s->catches_up ||
-		     count_in_memory(&e->catalog) < MEMORY_PARTS_MAX))
-			(void)catalog_add(&e->catalog, p);
+		     count_in_memory(s->catalog) < MEMORY_PARTS_MAX))
+			(void)catalog_add(s->catalog, p);
 		if (p->alive == NULL && s->scope.alive[i] != NULL) {
 			p->alive = s->scope.alive[i];
 			p->alive->refs++;
@@ -509,7 +516,7 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 	hand_over(s);
 	build_flag_end(e);
 	if (met_damage(s)) {
-		catalog_prune(&e->catalog);
+		engine_prune(e);
 		if (++e->repeats <= REPEATS_MAX)
 			return SECONDARY_AGAIN;
 		e->repeats = 0;
@@ -531,7 +538,7 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 		return SECONDARY_AGAIN;
 	}
 	if (s->out_of_memory && (s->indexer.wants & INDEX_MEMBERS) != 0) {
-		e->catalog.values_failed = true;
+		s->catalog->values_failed = true;
 		if (!search_filters(s->scope.query) ||
 		    search_only_filters(s->scope.query))
 			return SECONDARY_AGAIN;
@@ -551,7 +558,7 @@ void searching_free(struct secondary_search *s)
 		hand_over(s);
 	for (unsigned i = 0; i < s->scope.nparts; i++) {
 		alive_release(s->scope.alive[i]);
-		catalog_put(&s->engine->catalog, s->scope.parts[i]);
+		catalog_put(s->catalog, s->scope.parts[i]);
 	}
 	answer_release(&s->answer);
 	indexer_release(&s->indexer);

@@ -31,38 +31,50 @@ _Static_assert(PART_BLOCK % FS_DIRECT_ALIGN == 0, "blocks are read directly");
 
 /* ---- copies ---- */
 
-struct part *verify_update_copies(struct engine *e)
+static uint64_t room_for_copies(const struct memory_budget *m)
 {
-	const struct catalog *c = &e->catalog;
-	const struct memory_budget *m = e->setup.budget;
-	uint64_t room = COPIES_BYTES_MAX;
+	size_t most, used;
 
-	if (m != NULL) {
-		size_t most = memory_data_max(m);
-		size_t used = memory_get(m, MEMORY_KEYS) +
-			      memory_get(m, MEMORY_EXPIRIES) +
-			      memory_get(m, MEMORY_SEARCH);
+	if (m == NULL)
+		return COPIES_BYTES_MAX;
+	most = memory_data_max(m);
+	used = memory_get(m, MEMORY_KEYS) + memory_get(m, MEMORY_EXPIRIES) +
+	       memory_get(m, MEMORY_SEARCH);
+	return atomic_load(&m->exceeded)
+		       ? 0
+		       : MIN(COPIES_BYTES_MAX,
+			     (most - MIN(most, used)) / COPIES_SHARE);
+}
 
-		room = atomic_load(&m->exceeded)
-			       ? 0
-			       : MIN(room,
-				     (most - MIN(most, used)) / COPIES_SHARE);
-	}
-	for (unsigned i = 0; i < c->n; i++) {
-		struct part *p = c->parts[i];
+static void update_copy(struct part *p, uint64_t room)
+{
+	p->copied = p->copy != NULL && p->size <= room;
+	p->bytes = p->copied ? p->copy : p->mapped;
+	p->checked = p->copied ? NULL : p->bitmap;
+	atomic_store(&p->nchecked, 0);
+	if (!p->copied)
+		free(atomic_exchange(&p->copy, NULL));
+}
 
-		/* `bytes` may change only while nobody reads the part. */
-		if (p->copied && p->refs == 1) {
-			p->copied = p->copy != NULL && p->size <= room;
-			p->bytes = p->copied ? p->copy : p->mapped;
-			p->checked = p->copied ? NULL : p->bitmap;
-			atomic_store(&p->nchecked, 0);
-			if (!p->copied)
-				free(atomic_exchange(&p->copy, NULL));
+uint64_t verify_update_copies(struct engine *e)
+{
+	uint64_t room = room_for_copies(e->setup.budget);
+
+	CATALOGS_FOREACH (c, e)
+		for (unsigned i = 0; i < c->n; i++) {
+			struct part *p = c->parts[i];
+
+			/* `bytes` may change only while nobody reads it. */
+			if (p->copied && p->refs == 1)
+				update_copy(p, room);
+			if (p->copied)
+				room -= MIN(room, p->size);
 		}
-		if (p->copied)
-			room -= MIN(room, p->size);
-	}
+	return room;
+}
+
+struct part *verify_choose_copy(const struct catalog *c, uint64_t room)
+{
 	for (unsigned i = 0; i < c->n; i++) {
 		struct part *p = c->parts[i];
 
@@ -123,6 +135,7 @@ struct scrub_job {
 	struct job job;
 	struct secondary_home home;
 	struct part *part; /* NULL: the settings */
+	struct catalog *catalog;
 	uint64_t at;
 	char *path;
 	bool damaged;
@@ -146,29 +159,34 @@ static int scrub_end(struct engine *e, struct job *job)
 	if (j->damaged) {
 		r = err_set(KV_EDAMAGED, "'%s' is damaged: rebuilding it",
 			    j->path);
-		engine_want(e, j->part == NULL ? INDEX_WORDS : 0);
-		if (j->part != NULL)
+		e->wanted = true;
+		if (j->part != NULL) {
 			(void)part_fail(j->part);
-		else
+		} else {
+			engine_want_words(e);
 			e->noted = false;
+		}
 	}
 	if (j->part != NULL)
-		catalog_put(&e->catalog, j->part);
-	catalog_prune(&e->catalog);
+		catalog_put(j->catalog, j->part);
+	engine_prune(e);
 	free(j->path);
 	free(j);
 	return r;
 }
 
-/* The file with the lowest id from that one on; or NULL. */
-static struct part *next_file(const struct catalog *c, uint64_t id)
+/* The file with the lowest id from the scrub's on, and its catalog; or NULL. */
+static struct part *next_file(struct engine *e, struct catalog **owner)
 {
 	struct part *next = NULL;
 
-	for (unsigned i = 0; i < c->n; i++)
-		if (c->parts[i]->id >= id &&
-		    (next == NULL || c->parts[i]->id < next->id))
-			next = c->parts[i];
+	CATALOGS_FOREACH (c, e)
+		for (unsigned i = 0; i < c->n; i++)
+			if (c->parts[i]->id >= e->scrub_id &&
+			    (next == NULL || c->parts[i]->id < next->id)) {
+				next = c->parts[i];
+				*owner = c;
+			}
 	return next;
 }
 
@@ -193,11 +211,11 @@ static uint64_t take_piece(struct engine *e, struct scrub_job *j)
 struct job *verify_next(struct engine *e, uint64_t *bytes)
 {
 	const struct secondary_home *home = &e->setup.home;
-	struct part *p =
-		e->scrub_id != 0 ? next_file(&e->catalog, e->scrub_id) : NULL;
+	struct catalog *c = NULL;
+	struct part *p = e->scrub_id != 0 ? next_file(e, &c) : NULL;
 	struct scrub_job *j;
 
-	if (!e->loaded || (!e->wanted && e->catalog.n == 0) ||
+	if (!e->loaded || (!e->wanted && e->catalogs[CATALOG_MEMBERS].n == 0) ||
 	    (e->scrub_id != 0 && p == NULL)) {
 		e->scrub_id = e->scrub_at = 0;
 		return NULL;
@@ -215,6 +233,7 @@ struct job *verify_next(struct engine *e, uint64_t *bytes)
 	j->job.end = scrub_end;
 	j->home = *home;
 	j->part = p;
+	j->catalog = c;
 	*bytes = take_piece(e, j);
 	return &j->job;
 }

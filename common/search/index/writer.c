@@ -130,7 +130,8 @@ static struct region attach(struct writer *w, enum attachment kind)
 
 	buf_append(&w->output.bytes, zeros, -offset(w) % 8);
 	r.at = offset(w);
-	if (w->result == 0 && w->setup->attach != NULL)
+	if (w->result == 0 && w->setup->attach != NULL &&
+	    (w->flags & INDEX_WORDS) == 0) /* filters need none */
 		w->result = w->setup->attach(
 			w->setup, kind, ITEMS(w->attached, struct attached_doc),
 			w->docs, &w->output.bytes);

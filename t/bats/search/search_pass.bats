@@ -68,6 +68,30 @@ questions() {
 	questions | diff answers -
 }
 
+index_files() { find s -name 'search.*' | sort; }
+
+@test "filters and searches for words keep each other's index" {
+	questions >answers
+	assert_equal "$(kv-search row7)" o:7
+	index_files >words
+	[ -s words ]
+	for _ in {1..14}; do
+		kv-search -c -w n=2
+	done
+	assert_equal "$(kv-search row8)" o:8
+	index_files >both
+	assert_equal "$(comm -12 words both)" "$(<words)"
+	run ! cmp words both
+	assert_equal "$(kv-search -c -w n=2)" 30
+	assert_equal "$(kv-search row9)" o:9
+	index_files | diff both -
+	questions | diff answers -
+	# An index of words with all members replaces both.
+	assert_equal "$(kv-search -w n=7 row7)" o:7
+	assert_equal "$(index_files | comm -12 both -)" ''
+	questions | diff answers -
+}
+
 @test "an import leaves what the first filter needs" {
 	kv-get --dump | kv-set -d copy --bulk
 	before=$(stat -c %i copy/kv.live)

@@ -87,9 +87,11 @@ SERIES = [
         *small_jobs(", prefix deleted"),
         Job("delete with --chunk 5000", "kv-del -c -f -p order: --chunk 5000"),
     ]),
+    # Either of the two may build the index for the other.
+    Series("search", [Job("first filter", FILTER)]),
+    Series("search", [Job("first word search", WORDS)]),
     Series("search", [
-        Job("first filter", FILTER),
-        Job("first word search", WORDS),
+        Job("first filter and word search", f"{FILTER}; {WORDS}"),
         Job("filters that build the index", FILTER, 20),
         *searches(""),
         Job("word searches, a key expires", f"{EXPIRE_ONE}; {WORDS}", 5),
@@ -98,6 +100,7 @@ SERIES = [
             "kv-search -t 60 --count-by city --sum total"),
         Job("expire a tenth of the keys", EXPIRE_MANY),
         *small_jobs(", keys expired"),
+        Job("first searches, keys expired", f"{FILTER}; {WORDS}"),
         *searches(", keys expired"),
         Job("delete a prefix, with an index", "kv-del -c -f -p old:",
             before=f"kv-set --bulk --prefix old: tenth; {WORDS}"),

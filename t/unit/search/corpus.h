@@ -143,7 +143,7 @@ static inline void begin_corpus(void)
 	seed = 1;
 	memset(having, 0, sizeof(having));
 	begin_store();
-	catalog = &engine_of(engine)->catalog;
+	catalog = &engine_of(engine)->catalogs[CATALOG_WORDS];
 	write_texts(0, DOCS - 2100);
 	merge_parts(catalog);
 	write_texts(DOCS - 2100, DOCS - 100);

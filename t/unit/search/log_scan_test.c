@@ -89,7 +89,8 @@ static void open_stores(void)
 {
 	open_store(&indexed, false);
 	open_store(&scanned, true);
-	engine_of(scanned.engine)->catalog.values_failed = true;
+	engine_of(scanned.engine)->catalogs[CATALOG_MEMBERS].values_failed =
+		true;
 }
 
 static void begin(void)
@@ -131,7 +132,7 @@ static int compare(const struct search_query *query)
 	want = execute(&req);
 	s = scanned.store;
 	got = execute(&req);
-	CHECK_INT(engine_of(scanned.engine)->catalog.n, 0);
+	CHECK_INT(engine_of(scanned.engine)->catalogs[CATALOG_MEMBERS].n, 0);
 	CHECK_INT(got.code, want.code);
 	if (want.code != 0)
 		return want.code;

@@ -182,16 +182,19 @@ static void sums_are_right_or_refused(void)
 					  slice_of(filler, sizeof(filler)), 0),
 				  0);
 		CHECK_INT(store_sync(s), 0);
-		engine_of(engine)->catalog.values_failed = scans;
+		engine_of(engine)->catalogs[CATALOG_MEMBERS].values_failed =
+			scans;
 		CHECK(!sum_groups(0, 0));
 		CHECK(!sum_groups(0, 0));
-		CHECK_INT(engine_of(engine)->catalog.n == 0, scans);
+		CHECK_INT(engine_of(engine)->catalogs[CATALOG_MEMBERS].n == 0,
+			  scans);
 		for (uint64_t offset = 0; offset < 2; offset++) {
 			unsigned long n = 0;
 
 			do
-				engine_of(engine)->catalog.values_failed =
-					scans;
+				engine_of(engine)
+					->catalogs[CATALOG_MEMBERS]
+					.values_failed = scans;
 			while (sum_groups(offset, ++n));
 		}
 		CHECK_INT(store_close(s), 0);

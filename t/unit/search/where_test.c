@@ -155,9 +155,10 @@ static void only_a_filtered_store_pays_for_values(void)
 	CHECK_INT(after.words, before.words);
 	CHECK_STR(where("n=7", NULL), "7");
 	search_stats(engine, &after);
-	CHECK(after.words > before.words + 4000);
+	CHECK(after.words > before.words + 2000 &&
+	      after.words < before.words + 4000);
 
-	/* The next process keeps them up without being asked. */
+	/* The next process adds only what is new to each index. */
 	CHECK_INT(store_close(s), 0);
 	search_free(engine);
 	CHECK_INT(search_new(&engine, &(struct search_options){0}), 0);
@@ -167,7 +168,23 @@ static void only_a_filtered_store_pays_for_values(void)
 	search_stats(engine, &before);
 	CHECK_STR(where("n=7", NULL), "7 new");
 	search_stats(engine, &after);
-	CHECK(after.read == before.read && after.read < 1000);
+	CHECK(after.read == 2 * before.read && after.read < 1000);
+	end();
+}
+
+static void words_after_a_filter_share_their_index_with_the_members(void)
+{
+	struct search_stats before, after;
+
+	begin();
+	set("a", "{\"n\":7,\"w\":\"x\"}");
+	CHECK_STR(where("n=7", NULL), "a");
+	CHECK_STR(find("x"), "a");
+	search_stats(engine, &before);
+	for (int i = 0; i < 2; i++)
+		CHECK_STR(where("w=x", NULL), "a");
+	search_stats(engine, &after);
+	CHECK_INT(after.read, before.read);
 	end();
 }
 
@@ -333,6 +350,7 @@ TEST_MAIN(T(a_sum_has_only_readable_values),
 	  T(quotes_belong_to_a_name_that_has_them), T(sums_are_exact),
 	  T(numbers_compare_exactly), T(types_and_missing_members),
 	  T(mistakes_are_refused), T(only_a_filtered_store_pays_for_values),
+	  T(words_after_a_filter_share_their_index_with_the_members),
 	  T(a_repeated_filter_indexes_only_its_member),
 	  T(expired_and_overwritten_values_do_not_count),
 	  T(every_ranking_finds_the_best_that_pass))
