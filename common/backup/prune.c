@@ -5,6 +5,7 @@
  */
 #include "backup/prune.h"
 
+#include "backup/restore_note.h"
 #include "backup/staging.h"
 #include "backup/timeline.h"
 #include "backup/verify.h"
@@ -36,10 +37,24 @@ static bool is_old(const struct member_info *m,
 			      newest->peak.host_ms));
 }
 
-/* Finds the last old member; false if there is none. It passes over one whose
- * times a later member repeats, since that would then answer for them. */
+/* The number of members up to the default state, which the backups that
+ * restores take do not advance. */
+static size_t count_to_default(const struct archive *a)
+{
+	struct restore_note note;
+	size_t n = a->count;
+
+	if (restore_note_read_latest(a, &note))
+		while (n > 0 && a->members[n - 1].number > note.at.value)
+			n--;
+	return n;
+}
+
+/* Finds the last old member before `end`; false if there is none. It passes
+ * over one whose times a later member repeats, since that would then answer for
+ * them. */
 static bool find_cut(const struct member_info *newest, struct clocks cutoff,
-		     struct point *cut)
+		     size_t end, struct point *cut)
 {
 	const struct timeline *t = cut->timeline;
 	uint64_t repeated_from = UINT64_MAX;
@@ -52,7 +67,7 @@ static bool find_cut(const struct member_info *newest, struct clocks cutoff,
 			cut->last = i;
 			if (m->until_ms / 1000 > repeated_from)
 				continue;
-			if (is_old(m, newest, cutoff))
+			if (i < end && is_old(m, newest, cutoff))
 				return true;
 			repeated_from = m->until_ms / 1000;
 		}
@@ -227,6 +242,7 @@ static int prune_timeline(struct archive *a, const struct timeline *t,
 			  uint64_t keep)
 {
 	size_t last = t->periods[t->count - 1].end - 1;
+	size_t end = count_to_default(a);
 	const struct member_info *newest = timeline_member(t, last);
 	struct point cut = {.timeline = t, .version = UINT64_MAX};
 	struct summary summary;
@@ -238,9 +254,10 @@ static int prune_timeline(struct archive *a, const struct timeline *t,
 		return r;
 	cutoff = find_cutoff(a, t, &summary, keep);
 	cutoff_ms = MIN(cutoff.store_ms, cutoff.host_ms);
-	if (!find_cut(newest, cutoff, &cut))
+	if (!find_cut(newest, cutoff, end, &cut))
 		return 0;
-	advance_cut(&cut, cutoff_ms / 1000);
+	if (cut.last + 1 < end)
+		advance_cut(&cut, cutoff_ms / 1000);
 	return is_worth_rebasing(a, &cut, earlier_by(cutoff_ms, keep))
 		       ? rebase(a, &cut)
 		       : remove_older_periods(a, cut.period);

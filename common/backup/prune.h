@@ -7,7 +7,8 @@
 #include "backup/archive.h"
 
 /*
- * Keeps all states of the last `keep` seconds, and the last one before them.
+ * Keeps all states of the last `keep` seconds, the last one before them, and
+ * that of the last ordinary backup (see RESTORE_NOTE_LATEST).
  * Ages count by the store's clock and by the host's up to the last backup, and
  * by the monotonic clock since, so one wrong clock only keeps more. Old changes
  * are merged into a new base, but in a large archive only once that is worth

@@ -178,6 +178,36 @@ check_heir() {
 	contents -d copy | cmp - good
 }
 
+@test "pruning after a restore keeps the last ordinary backup" {
+	fill
+	kv-set c 1
+	kv-backup archive
+	contents >expected
+	spoil
+	kv-backup --restore archive
+	kv-backup --prune --keep 0s archive
+	run -65 kv-backup --dump --at "$first" archive
+	kv-backup --verify archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - expected
+	kv-backup --keep 0s archive
+	assert_equal "$(find archive -name '*.base' -o -name '*.changes' | wc -l)" 1
+}
+
+@test "pruning keeps it also if the restore took a base" {
+	fill
+	cp -a s earlier
+	kv-set c 1
+	kv-backup archive
+	contents >expected
+	rm -r s
+	mv earlier s
+	kv-backup --restore archive
+	kv-backup --prune --keep 0s archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - expected
+}
+
 @test "a mirror of the archive that deletes nothing has the latest state" {
 	fill
 	spoil
