@@ -155,13 +155,13 @@ static bool parse_relative(const char *at, uint64_t now, uint64_t *seconds,
 	return true;
 }
 
-/* A cursor of a change stream begins with its position. */
+/* A cursor of a change stream begins with its position and 16 digits. */
 static bool parse_position(const char *at, uint64_t *version)
 {
 	if (!digits(&at, 1, 19, version))
 		return false;
-	return *at == '\0' || (skip(&at, ".") && strlen(at) == 16 &&
-			       strspn(at, "0123456789abcdef") == 16);
+	return *at == '\0' || (skip(&at, ".") && strcspn(at, ".") == 16 &&
+			       at[strspn(at, "0123456789abcdef.")] == '\0');
 }
 
 int moment_parse(const char *what, const char *text, uint64_t now,

@@ -208,6 +208,14 @@ check_heir() {
 	contents -d new | cmp - expected
 }
 
+@test "--at takes the cursor of a watcher that has a key with a TTL" {
+	fill
+	cursor=$(kv-watch --once --json | jq -r '.cursor // empty')
+	spoil
+	kv-backup --restore --at "$cursor" archive
+	contents | cmp - good
+}
+
 @test "a mirror of the archive that deletes nothing has the latest state" {
 	fill
 	spoil
