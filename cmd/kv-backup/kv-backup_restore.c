@@ -64,6 +64,11 @@ static int examine_store(struct restoration *x, bool creates)
 		r = capture_identify(db, &x->note.store);
 	kv_close(db);
 	x->exists = r == 0;
+	if (r == KV_EDAMAGED)
+		return err_set(r,
+			       "%s; the store is damaged: restore into a new "
+			       "directory, or see kv-troubleshooting(7)",
+			       err_text());
 	return r;
 }
 

@@ -254,6 +254,16 @@ check_heir() {
 	run -65 kv-backup --dump archive
 }
 
+@test "a restore into a store that cannot be opened names a new directory" {
+	fill
+	flip s/0000000000000001.log 10
+	run -65 kv-backup --restore --force archive
+	assert_output --partial 'restore into a new directory'
+	kv-backup --restore -d new archive
+	contents -d new | cmp - good
+	kv-backup -d new archive
+}
+
 read_only() {
 	# shellcheck disable=SC2016 # for that shell
 	unshare -Urm sh -c 'mount --bind -o ro archive archive && exec "$@"' sh "$@"
