@@ -312,7 +312,8 @@ static int run(struct job *job, struct out *out)
 	if (r == 0 && job->fenced)
 		r = client_fence(db);
 	if (r == 0 && job->file != NULL && !job->null)
-		r = keys_check_spaces(db, &job->req);
+		r = database_reword(&job->database,
+				    keys_check_spaces(db, &job->req));
 	if (r == 0)
 		r = job->dry_run ? preview(job, db, &count)
 				 : delete_keys(job, db, &count);

@@ -101,5 +101,5 @@ int main(int argc, char **argv)
 	if (r == 0)
 		r = move(&m, &req);
 	arena_release(&m.database.memory);
-	return r != 0 ? program_fail(r) : 0;
+	return r != 0 ? program_fail(database_reword(&m.database, r)) : 0;
 }

@@ -81,3 +81,16 @@ int database_range(struct database *db, struct range *range)
 		r = place(db, &range->to);
 	return r != 0 ? r : place(db, &range->prefix);
 }
+
+int database_reword(const struct database *db, int code)
+{
+	char room[DATABASE_PREFIX_BYTES], prefix[KEY_TEXT_MAX];
+	struct slice stored = database_prefix(room, db->number);
+	size_t len = strlen(key_text(stored, prefix));
+	const char *at;
+
+	while (len != 0 && (at = strstr(err_text(), prefix)) != NULL)
+		err_set(code, "%.*s%s", (int)(at - err_text()), err_text(),
+			at + len);
+	return code;
+}

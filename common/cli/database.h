@@ -33,6 +33,10 @@ int database_prefix_of(struct database *db, struct slice *prefix);
  * which the caller leaves out. */
 int database_range(struct database *db, struct range *range);
 
+/* Rewrites err_text() to name the database's keys as the user does. Returns
+ * `code`. */
+int database_reword(const struct database *db, int code);
+
 static inline bool database_is_0(const struct database *db)
 {
 	return db->chosen && db->number == 0;

@@ -120,6 +120,18 @@ check_prefix() {
 	assert_equal "$(kv-get a:1)" zero
 }
 
+@test "errors name keys as they are known in their database" {
+	printf '%s\t1\n' a:1 b:1 | kv-set --db 3 --bulk
+	run -1 kv-mv --db 3 c b:1
+	assert_output "kv-mv: there is no key 'c'"
+	on_server
+	printf '%s\t1\n' a:1 b:1 | kv-set --db 3 --bulk
+	run -1 kv-mv --db 3 -p a: b:
+	assert_output "kv-mv: 'b:1' exists"
+	run -65 kv-del --db 3 --keys-from - <<<'a:1 '
+	assert_output --partial "no key 'a:1 '"
+}
+
 @test "a running or delayed job keeps its name" {
 	key=$(kv-queue add --delay 1h later: x)
 	run -1 kv-mv -p later: now:
