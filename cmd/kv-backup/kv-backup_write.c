@@ -204,6 +204,23 @@ static int back_up_and_prune(const struct job *job, struct archive *a)
 	return r == 0 && !job->follow ? prune_now(job) : r;
 }
 
+/* A restore that was killed during its backup leaves a note that covers any
+ * file. This makes it lapse with the next one. */
+static int close_latest_note(struct archive *a)
+{
+	struct restore_note note;
+	int r;
+
+	if (!restore_note_read(a, RESTORE_NOTE_LATEST, &note) ||
+	    note.heir_of != 0)
+		return 0;
+	r = archive_list(a);
+	if (r != 0 || a->count == 0)
+		return r != 0 ? r : restore_note_remove(a, RESTORE_NOTE_LATEST);
+	note.heir_of = a->members[a->count - 1].number;
+	return restore_note_write(a, &note);
+}
+
 static int write_locked(const struct job *job, struct archive *a)
 {
 	int r = archive_clean(a);
@@ -216,7 +233,7 @@ static int write_locked(const struct job *job, struct archive *a)
 		return prune_now(job);
 	follows = job->follow;
 	if (follows)
-		r = restore_note_remove(a, RESTORE_NOTE_LATEST);
+		r = close_latest_note(a);
 	if (r == 0)
 		r = job->prunes ? back_up_and_prune(job, a) : back_up(job, a);
 	return r == 0 && job->action == BACK_UP

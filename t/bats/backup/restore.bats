@@ -208,6 +208,40 @@ check_heir() {
 	contents -d new | cmp - expected
 }
 
+default_has() { kv-backup --dump archive | grep "$1"; }
+
+check_follow() {
+	run -69 kv-backup --follow -d absent archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - good
+	kv-set later 1
+	kv-backup --follow --interval 0.1 archive 3>&- &
+	backup=$!
+	servers+=("$backup")
+	eventually default_has later
+	kill "$backup"
+	reap "$backup"
+}
+
+@test "--follow changes the default state only when it has added a file" {
+	on_server
+	fill
+	spoil
+	kv-backup --restore archive
+	check_follow
+}
+
+@test "so it does after a restore that was killed during its backup" {
+	strace -o /dev/null true || skip 'strace may not trace here'
+	on_server
+	fill
+	spoil
+	run -137 strace -o /dev/null -e 'inject=/^rename:signal=KILL:when=3' \
+		kv-backup --restore archive
+	[ -e archive/000000000002.changes ]
+	check_follow
+}
+
 @test "--at takes the cursor of a watcher that has a key with a TTL" {
 	fill
 	cursor=$(kv-watch --once --json | jq -r '.cursor // empty')
