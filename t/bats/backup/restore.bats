@@ -178,6 +178,78 @@ check_heir() {
 	contents -d copy | cmp - good
 }
 
+@test "pruning after a restore keeps the last ordinary backup" {
+	fill
+	kv-set c 1
+	kv-backup archive
+	contents >expected
+	spoil
+	kv-backup --restore archive
+	kv-backup --prune --keep 0s archive
+	run -65 kv-backup --dump --at "$first" archive
+	kv-backup --verify archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - expected
+	kv-backup --keep 0s archive
+	assert_equal "$(find archive -name '*.base' -o -name '*.changes' | wc -l)" 1
+}
+
+@test "pruning keeps it also if the restore took a base" {
+	fill
+	cp -a s earlier
+	kv-set c 1
+	kv-backup archive
+	contents >expected
+	rm -r s
+	mv earlier s
+	kv-backup --restore archive
+	kv-backup --prune --keep 0s archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - expected
+}
+
+default_has() { kv-backup --dump archive | grep "$1"; }
+
+check_follow() {
+	run -69 kv-backup --follow -d absent archive
+	kv-backup --restore -d new archive
+	contents -d new | cmp - good
+	kv-set later 1
+	kv-backup --follow --interval 0.1 archive 3>&- &
+	backup=$!
+	servers+=("$backup")
+	eventually default_has later
+	kill "$backup"
+	reap "$backup"
+}
+
+@test "--follow changes the default state only when it has added a file" {
+	on_server
+	fill
+	spoil
+	kv-backup --restore archive
+	check_follow
+}
+
+@test "so it does after a restore that was killed during its backup" {
+	strace -o /dev/null true || skip 'strace may not trace here'
+	on_server
+	fill
+	spoil
+	run -137 strace -o /dev/null -e 'inject=/^rename:signal=KILL:when=3' \
+		kv-backup --restore archive
+	[ -e archive/000000000002.changes ]
+	check_follow
+}
+
+@test "--at takes the cursor of a watcher that has a key with a TTL" {
+	fill
+	cursor=$(kv-watch --once --json | jq -r '.cursor // empty')
+	spoil
+	kv-backup --restore --at "$cursor" archive
+	contents | cmp - good
+}
+
 @test "a mirror of the archive that deletes nothing has the latest state" {
 	fill
 	spoil
@@ -214,6 +286,16 @@ check_heir() {
 	kv-backup --restore --at "$first" archive
 	contents | cmp - good
 	run -65 kv-backup --dump archive
+}
+
+@test "a restore into a store that cannot be opened names a new directory" {
+	fill
+	flip s/0000000000000001.log 10
+	run -65 kv-backup --restore --force archive
+	assert_output --partial 'restore into a new directory'
+	kv-backup --restore -d new archive
+	contents -d new | cmp - good
+	kv-backup -d new archive
 }
 
 read_only() {
