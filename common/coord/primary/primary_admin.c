@@ -662,6 +662,19 @@ void primary_yield(struct primary *p, const char *trouble)
 	transfer(p, heir, false);
 }
 
+void primary_yield_in_doubt(struct primary *p)
+{
+	const struct member *heir = primary_clock_heir(p);
+
+	if (heir == NULL || admin_is_busy(&p->admin))
+		return;
+	primary_say(p,
+		    "this node cannot tell whose clock is wrong: transferring "
+		    "leadership to '%s'",
+		    heir->name);
+	transfer(p, heir, false);
+}
+
 bool primary_resigns(const struct replica *r)
 {
 	const struct admin *a = &((const struct primary *)r)->admin;

@@ -84,6 +84,8 @@ int primary_replace(struct primary *p, struct member *m, uint64_t dir_id);
 /* Hands over to a node whose disk has room, unless a command is being carried
  * out. `trouble` is for the log: "full", "stalled". */
 void primary_yield(struct primary *p, const char *trouble);
+/* For a node that has just been elected; see primary_clock_heir(). */
+void primary_yield_in_doubt(struct primary *p);
 /* Once its list of one member is committed, it is a cluster like any other. */
 void primary_end_alone(struct primary *p);
 

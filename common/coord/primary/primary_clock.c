@@ -101,6 +101,8 @@ static int64_t majority_origin(struct primary *p, uint64_t *doubt_ms)
 			origins[n++] = p->clocks.own_origin_ms;
 		else if (m->voter && c != NULL && c->is_known)
 			origins[n++] = c->origin_ms;
+		else if (m->voter && p->clocks.settled_ms != 0)
+			origins[n++] = p->clocks.settled_ms;
 	}
 	majority = (voters / 2) + 1;
 	if (list->n < 2 || n < majority)
@@ -110,10 +112,21 @@ static int64_t majority_origin(struct primary *p, uint64_t *doubt_ms)
 	    origins[0] - origins[majority - 1] <= CLOCK_TOLERANCE_MS)
 		return origins[majority - 1];
 	origin = break_tie(p, origins, n, majority);
-	latest = origins[majority - 1 - MIN(voters - n, majority - 1)];
+	/* Two other clocks outvote the latest one. */
+	latest =
+		origins[majority - 1 - MIN(voters - n, majority - 1 - (n > 2))];
 	if (latest - origin > CLOCK_TOLERANCE_MS)
 		*doubt_ms = (uint64_t)(latest - origin);
 	return origin;
+}
+
+/* After a slow answer, a clock may only seem to agree. */
+static bool are_precise(const struct peer_clocks *clocks)
+{
+	for (unsigned i = 0; i < MEMBERS_MAX; i++)
+		if (clocks->peers[i].doubt_ms > CLOCK_TOLERANCE_MS)
+			return false;
+	return true;
 }
 
 static void follow_majority(struct primary *p)
@@ -123,6 +136,8 @@ static void follow_majority(struct primary *p)
 	int64_t ahead = origin != 0 ? p->clocks.own_origin_ms - origin : 0;
 	bool is_wrong = doubt_ms == 0 && llabs(ahead) > CLOCK_TOLERANCE_MS;
 
+	if (doubt_ms == 0 && are_precise(&p->clocks))
+		p->clocks.settled_ms = origin;
 	if (p->events.follow_clock != NULL) {
 		p->events.follow_clock(origin, doubt_ms);
 		if (doubt_ms != 0 && !p->clocks.is_in_doubt)
@@ -224,6 +239,25 @@ bool primary_awaits_clock(struct primary *p, const struct raft_message *m)
 	if (!c->is_known)
 		ask(p, from, c);
 	return !c->is_known && m->kind == RAFT_VOTE_REPLY && !m->refused;
+}
+
+void primary_clock_note_election(struct primary *p,
+				 const struct raft_message *m)
+{
+	if (m->kind == RAFT_TIMEOUT_NOW)
+		p->clocks.handover_term = m->term + 1;
+	if (m->kind == RAFT_VOTE_REPLY && !m->refused)
+		p->clocks.voter = m->from;
+}
+
+const struct member *primary_clock_heir(struct primary *p)
+{
+	const struct handshake *met = primary_handshake_of(p, p->clocks.voter);
+
+	if (!p->clocks.is_in_doubt || p->clocks.handover_term == p->core.term ||
+	    met == NULL || met->protocol < PROTOCOL_CLOCKS)
+		return NULL;
+	return members_find(primary_members(p), p->clocks.voter);
 }
 
 bool primary_clock_ahead(struct primary *p, int64_t *ms)

@@ -7,13 +7,19 @@
  * origin stays valid while its member is down, and when the asker's own wall
  * clock steps. The cluster's time is the latest that a majority has reached.
  *
- * While that depends on a clock that is not known yet, the time is the earliest
- * possible one, but TTLs and delays start at the latest.
+ * A member that has been down since this node started is taken to have the time
+ * on which the others last agreed. If they never have, the time is in doubt: it
+ * is the earliest possible one, but TTLs and delays start at the latest. A node
+ * that is elected in doubt hands over to a voter, which may have run for longer
+ * and remember the missing clock.
  */
 #ifndef REPLICA_PRIMARY_CLOCK_H
 #define REPLICA_PRIMARY_CLOCK_H
 
 #include "coord/primary/primary.h"
+
+/* A node of an earlier protocol goes by its own clock alone. */
+#define PROTOCOL_CLOCKS 11u
 
 struct peer_clock {
 	char name[MEMBER_NAME_MAX + 1]; /* "": unused */
@@ -25,10 +31,13 @@ struct peer_clock {
 struct peer_clocks {
 	struct peer_clock peers[MEMBERS_MAX];
 	int64_t own_origin_ms;
-	uint64_t due_ms;   /* of primary_mind_clocks() */
-	uint64_t eager_ms; /* until then it is due in every iteration */
-	bool is_wrong;	   /* this node's, as the log has said */
-	bool is_in_doubt;  /* likewise */
+	int64_t settled_ms; /* the last origin that was not in doubt; or 0 */
+	uint64_t voter;	    /* who last voted for this node */
+	uint64_t handover_term; /* for which it was last told to stand */
+	uint64_t due_ms;	/* of primary_mind_clocks() */
+	uint64_t eager_ms;	/* until then it is due in every iteration */
+	bool is_wrong;		/* this node's, as the log has said */
+	bool is_in_doubt;	/* likewise */
 };
 
 /* Asks the peers whose turn it is. */
@@ -41,6 +50,13 @@ void primary_clock_told(struct primary *p, const struct frame *answer);
 /* Whether the message is a vote from a member whose clock is not known yet. It
  * must not count: a leader has to know the clocks of a majority. */
 bool primary_awaits_clock(struct primary *p, const struct raft_message *m);
+
+/* For each message that the core gets. */
+void primary_clock_note_election(struct primary *p,
+				 const struct raft_message *m);
+/* To whom a node that has just been elected should hand over; or NULL. One that
+ * was handed the leadership keeps it. */
+const struct member *primary_clock_heir(struct primary *p);
 
 /* By at least how much this node's clock is ahead of the leader's. False: it
  * leads, or does not know. */

@@ -195,6 +195,7 @@ static void step_up(struct primary *p)
 	p->heal.vain_items = 0; /* its voters may have been unreachable then */
 	primary_forget_strangers(p);
 	snapshot_in_end(&p->fetch);
+	primary_yield_in_doubt(p);
 	primary_rise(p);
 }
 
@@ -477,6 +478,7 @@ void primary_receive_message(struct primary *p, struct slice frame)
 	if (asks_too_much(p, m) || primary_awaits_clock(p, m))
 		return;
 	primary_note_sender(p, m->from);
+	primary_clock_note_election(p, m);
 	/* It may end this node's leadership: until now it led. */
 	if (m->term > p->core.term) {
 		primary_note_growth(p);

@@ -138,6 +138,72 @@ static void a_clock_that_stood_still_shortens_no_ttl(void)
 	}
 }
 
+/* Nodes 1 and 2 agree, but neither has ever heard the third clock. */
+static void a_clock_that_leaves_an_agreement_is_wrong(void)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		uint64_t began_us;
+
+		begin(3);
+		began_us = sim_now_us(net);
+		set_expiring(leader(), "before");
+		sim_crash(net, 3, SIM_KILL);
+		restart(1);
+		restart(2);
+		make_leader(1 + (i / 2));
+		sim_run_ms(net, 3000);
+		sim_skew(net, 1, i & 1 ? 2 * HOUR_MS : -2 * HOUR_MS);
+		sim_run_ms(net, 3000);
+		set_expiring(leader(), "after");
+		check_lifetimes(began_us);
+		finish();
+	}
+}
+
+/* Node 1 has heard the third clock. Node 2 restarts without it. */
+static void the_node_that_remembers_the_third_clock_leads(void)
+{
+	for (unsigned seed = 0; seed < SEEDS; seed++) {
+		uint64_t began_us;
+
+		begin_with(
+			(struct sim_options){.members = 3, .seed = seed + 1});
+		sim_run_ms(net, 3000);
+		make_leader(seed & 2 ? 1 : 2);
+		began_us = sim_now_us(net);
+		set_expiring(leader(), "before");
+		sim_crash(net, 3, SIM_KILL);
+		sim_skew(net, 1 + (seed & 1), 2 * HOUR_MS);
+		sim_crash(net, 2, SIM_KILL);
+		sim_run_ms(net, 3000);
+		CHECK_INT(sim_start(net, 2), 0);
+		set_expiring(2, "after");
+		check_lifetimes(began_us);
+		finish();
+	}
+}
+
+static void two_clocks_of_five_outvote_a_later_one(void)
+{
+	for (unsigned first = 1; first <= 2; first++) {
+		uint64_t began_us;
+
+		begin(5);
+		began_us = sim_now_us(net);
+		set_expiring(leader(), "before");
+		check_same(5);
+		for (unsigned node = 1; node <= 5; node++)
+			sim_crash(net, node, SIM_KILL);
+		sim_skew(net, 1, 2 * HOUR_MS);
+		for (unsigned node = 1; node <= 3; node++)
+			CHECK_INT(sim_start(net, node), 0);
+		make_leader(first);
+		set_expiring(first, "after");
+		check_lifetimes(began_us);
+		finish();
+	}
+}
+
 static void clocks_that_all_disagree_keep_one_time(void)
 {
 	uint64_t began_us;
@@ -179,5 +245,8 @@ static void a_vote_counts_only_if_the_voters_clock_is_known(void)
 TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
 	  T(the_log_decides_between_two_clocks),
 	  T(a_clock_that_stood_still_shortens_no_ttl),
+	  T(a_clock_that_leaves_an_agreement_is_wrong),
+	  T(the_node_that_remembers_the_third_clock_leads),
+	  T(two_clocks_of_five_outvote_a_later_one),
 	  T(a_vote_counts_only_if_the_voters_clock_is_known),
 	  T(clocks_that_all_disagree_keep_one_time))
