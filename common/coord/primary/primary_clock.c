@@ -101,9 +101,11 @@ static int64_t majority_origin(struct primary *p, uint64_t *doubt_ms)
 			origins[n++] = p->clocks.own_origin_ms;
 		else if (m->voter && c != NULL && c->is_known)
 			origins[n++] = c->origin_ms;
-		else if (m->voter && p->clocks.settled_ms != 0)
-			origins[n++] = p->clocks.settled_ms;
 	}
+	/* Two voters are like three of which one was never heard. */
+	voters += voters == 2;
+	while (n < voters && p->clocks.settled_ms != 0)
+		origins[n++] = p->clocks.settled_ms;
 	majority = (voters / 2) + 1;
 	if (list->n < 2 || n < majority)
 		return 0;

@@ -204,6 +204,27 @@ static void two_clocks_of_five_outvote_a_later_one(void)
 	}
 }
 
+/* The clock falls behind, but not behind the log, and is then corrected. */
+static void one_slow_clock_of_two_shortens_no_ttl(void)
+{
+	for (unsigned first = 1; first <= 2; first++) {
+		uint64_t began_us;
+
+		begin(2);
+		make_leader(first);
+		sim_run_ms(net, TTL_MS);
+		sim_skew(net, 1, -(int64_t)TTL_MS / 2);
+		sim_run_ms(net, 3000);
+		began_us = sim_now_us(net);
+		set_expiring(first, "before");
+		sim_skew(net, 1, 0);
+		sim_run_ms(net, 3000);
+		set_expiring(first, "after");
+		check_lifetimes(began_us);
+		finish();
+	}
+}
+
 static void clocks_that_all_disagree_keep_one_time(void)
 {
 	uint64_t began_us;
@@ -248,5 +269,6 @@ TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
 	  T(a_clock_that_leaves_an_agreement_is_wrong),
 	  T(the_node_that_remembers_the_third_clock_leads),
 	  T(two_clocks_of_five_outvote_a_later_one),
+	  T(one_slow_clock_of_two_shortens_no_ttl),
 	  T(a_vote_counts_only_if_the_voters_clock_is_known),
 	  T(clocks_that_all_disagree_keep_one_time))
