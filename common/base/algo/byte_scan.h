@@ -62,7 +62,6 @@ __attribute__((always_inline)) static inline size_t scan_halves(
 __attribute__((always_inline)) static inline const char *byte_scan(
 	const char *at, const char *end, bytes16 (*stops)(bytes16 v))
 {
-	bytes16 v;
 	size_t n = (size_t)(end - at);
 
 	if (n < 16) {
@@ -73,12 +72,13 @@ __attribute__((always_inline)) static inline const char *byte_scan(
 			at++;
 		return at;
 	}
-	for (;; at = end - at >= 32 ? at + 16 : end - 16) {
-		memcpy(&v, at, sizeof(v));
-		n = bytes16_first(stops(v));
-		if (n < 16 || end - at == 16)
-			return at + n;
+	for (; end - at > 16; at += 16) {
+		unsigned mask = bytes16_mask(stops(bytes16_load(at)));
+
+		if (mask != 0)
+			return at + __builtin_ctz(mask);
 	}
+	return end - 16 + bytes16_first(stops(bytes16_load(end - 16)));
 }
 
 static inline bytes16 is_not_ascii(bytes16 v)

@@ -62,24 +62,28 @@ static int add_number(struct totalling *t, struct decimal d)
 	static const int64_t units[LIMB_DIGITS] = {1,	 10,	100,
 						   1000, 10000, 100000};
 	int64_t place = d.exponent + PLACES_MAX;
+	const char *at = d.first;
 	char shown[KEY_TEXT_MAX];
 	int r = 0;
 
 	t->sum.summed++;
-	for (const char *at = d.first; r == 0 && at != NULL && at <= d.last;
-	     at++) {
-		if (*at == '.')
-			continue;
-		if (--place < 0 || d.exponent > PLACES_MAX)
+	while (r == 0 && at != NULL && at <= d.last) {
+		int i = (int)((place - 1) / LIMB_DIGITS);
+		int64_t least = (int64_t)i * LIMB_DIGITS, value = 0;
+
+		if (place <= 0 || d.exponent > PLACES_MAX)
 			return err_set(
 				KV_ETOOBIG,
 				"cannot sum '%s': a number has more than "
 				"%d digits before or after the point",
 				key_text(hit_key(t->scope, t->hit), shown),
 				PLACES_MAX);
-		r = add_limb(t, &t->sum, (int)(place / LIMB_DIGITS),
-			     (d.negative ? '0' - *at : *at - '0') *
-				     units[place % LIMB_DIGITS]);
+		for (; place > least && at <= d.last; place--) {
+			at += *at == '.';
+			value = (10 * value) + (*at++ - '0');
+		}
+		value *= units[place - least];
+		r = add_limb(t, &t->sum, i, d.negative ? -value : value);
 	}
 	return r;
 }
