@@ -21,10 +21,11 @@
 #define SHELL_OPERATORS ";|&<>$"
 
 #define OUR_PLACEHOLDERS "\\{(\\.|/|/\\.)?\\}"
-/* Those of GNU parallel, but not a shell's ${#} or a regular expression's a{1}.
- */
-#define OTHER_PLACEHOLDERS \
-	"(^|[^$])\\{(#|%|//|=.*=)\\}|(^|[-_=/])\\{[1-9][./]*\\}"
+/* Those of GNU parallel, but not a shell's ${#} or a regular expression's a{1}
+ * and -{2}. */
+#define OTHER_PLACEHOLDERS                          \
+	"(^|[^$])\\{(#|%|//|=.*=)\\}|^\\{[1-9]\\}|" \
+	"(^|[-_=/])\\{(1|[1-9][./]+)\\}"
 /* From here on, braces are for find or xargs, which names and then uses them.
  */
 #define FIND_EXEC "(^| )-(exec|ok)(dir)? "

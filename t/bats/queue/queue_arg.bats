@@ -59,7 +59,7 @@ refused() {
 
 @test "an unknown placeholder, or a job that a script would not see, is refused" {
 	add a
-	for word in 'out/{#}.txt' '{%}' '{//}' '{1}' 'x/{1.}'; do
+	for word in 'out/{#}.txt' '{%}' '{//}' '{1}' 'x/{1.}' '--in={1}' '{2}' 'x_{2/}'; do
 		refused '{' --arg q: true {} "$word"
 	done
 	refused '$0' --arg q: sh -c 'gzip "$1"'
@@ -105,6 +105,12 @@ accepted() {
 	accepted runuser -u app -- gzip -c {}
 	accepted ssh -i key -v root@{} uptime
 	accepted ssh -p
+}
+
+@test "a repetition in a regular expression is no placeholder" {
+	add a--b
+	assert_equal "$(kv-queue work q: sed -E 's/-{2}/x/')" axb
+	accepted sed -E 's/_{2}|={3}|/{2}//' {}
 }
 
 @test "-I implies --arg, so the job is not on standard input" {
