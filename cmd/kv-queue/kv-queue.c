@@ -264,7 +264,7 @@ static void add_options(struct options *o, struct job *job)
 		{"backoff", 0, "SECONDS[,MAX]",
 		 "retry a failed job after this time, doubling up to MAX "
 		 "(1,5m)",
-		 .take = take_backoff, .commands = "work"},
+		 .take = take_backoff, .repeats = true, .commands = "work"},
 		{"strict", 0, NULL,
 		 "exit 1 if a job was given up (the default)",
 		 .commands = "work"},

@@ -123,7 +123,7 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 			    "waits for new jobs indefinitely"
 			  : "wait at most this long",
 		 .given = &h->queue.endless, .take = take_wait,
-		 .optional = true, .commands = "work wait"},
+		 .optional = true, .repeats = true, .commands = "work wait"},
 		{"status", 'E', "N", "exit with N if no command was run (1)",
 		 .small = &h->refused, .max = 255},
 		{0},
@@ -138,7 +138,7 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 		 .commands = "work"},
 		{"drain", 0, "SIGNAL",
 		 "on this signal, finish the running jobs and exit (URG)",
-		 .take = take_drain, .commands = "work"},
+		 .take = take_drain, .repeats = true, .commands = "work"},
 		{"dead", 0, "PREFIX",
 		 "where jobs are moved when they are given up",
 		 .slice = &h->queue.dead, .take = take_dead,

@@ -262,3 +262,11 @@ on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 	add text
 	assert_equal "$(kv-queue work --arg q: flock file grep -c 'a b')" 1
 }
+
+@test "a later --wait, --backoff or --drain overrides an earlier one" {
+	add a
+	run -3 kv-queue work -w 1h -w 0 --backoff 5 --backoff 1h --drain HUP --drain TERM q: sh -c 'exit 3'
+	assert_output --partial 'retrying in 3600 s'
+	run -1 kv-queue wait -w 1h -w 0 q:
+	run -1 kv-lock name kv-lock -w 1h -w 0 name true
+}
