@@ -1,16 +1,16 @@
 /*
  * kv-cache - print a command's stored output, or run it and store that.
  *
- * A hit only reads. A miss takes the lock named KEY and looks again, so callers
- * that come at once run the command once.
+ * A hit only reads. A miss takes a lock and looks again, so callers that come
+ * at once run the command once. In Ceph that lock may have another hash tag
+ * than the key, so it cannot fence the write. A late writer finds the key set
+ * instead.
  */
 #include "base/arena.h"
 #include "cli/lock/holder.h"
 #include "cli/program.h"
 #include "client/client.h"
 #include "client/open.h"
-
-#include <stdlib.h>
 
 #define USAGE                                                                  \
 	"usage: kv-cache [options] KEY COMMAND [ARGUMENT...]\n"                \
@@ -21,8 +21,16 @@
 	"\nExample:\n"                                                         \
 	"  $ kv-cache --ttl 1h packages ls /usr/share/doc\n"
 
+/* A user's own lock may have the key's name. Rights go by prefix, so they cover
+ * the key with a suffix. */
+#define LOCK_SUFFIX " (filling the cache)"
+#define LOCK_KEY_MAX (KV_KEY_MAX / 2)
+
 struct cache {
 	struct holder holder; /* first, for fill() */
+	struct slice key;
+	char lock_name[LOCK_KEY_MAX + sizeof(LOCK_SUFFIX)];
+	bool is_damaged; /* the key's value */
 	uint64_t ttl_ms;
 	struct slice output; /* in one of these: */
 	struct arena memory;
@@ -33,9 +41,9 @@ struct cache {
 static int look_up(struct cache *cache, kv *db)
 {
 	struct item item;
-	int r = client_get_string(db, cache->holder.lock.name, &cache->memory,
-				  &item);
+	int r = client_get_string(db, cache->key, &cache->memory, &item);
 
+	cache->is_damaged = r == KV_EDAMAGED;
 	if (r == KV_EDAMAGED || (r == 0 && !item.found))
 		return KV_ENOTFOUND;
 	if (r == 0)
@@ -66,18 +74,19 @@ static int look_first(struct cache *cache)
 
 static int store(const struct cache *cache, kv *db)
 {
-	const struct client_lock *lock = &cache->holder.lock;
-	struct change change = {.key = lock->name,
-				.value = cache->output.len != 0 ? cache->output
-								: slice_str(""),
-				.expires_ms = client_expiry(cache->ttl_ms)};
+	struct change change = {
+		.key = cache->key,
+		.condition = cache->is_damaged ? KV_ALWAYS : KV_IF_ABSENT,
+		.value = cache->output.len != 0 ? cache->output : slice_str(""),
+		.expires_ms = client_expiry(cache->ttl_ms)};
 	struct request req = {.op = OP_SET, .changes = &change, .nchanges = 1};
-	int r = lock_write(db, lock, &req);
+	int r = lock_insist(db, &req);
 	struct err_saved why;
 
+	if (r == 0 || r == KV_ECONDITION)
+		return 0;
 	err_save(&why);
-	return r != 0 ? err_set(r, "the output was not stored: %s", why.text)
-		      : 0;
+	return err_set(r, "the output was not stored: %s", why.text);
 }
 
 /* *status is that of the command. */
@@ -125,9 +134,9 @@ static int fill(struct holder *h, kv *db, const struct guard *guard,
 	return err_exit_status(r);
 }
 
-static int take_operands(struct holder *h, const struct options *o)
+static int take_operands(struct cache *cache, const struct options *o)
 {
-	const char *held = getenv("KV_LOCK");
+	struct holder *h = &cache->holder;
 	char **rest = o->operands + 1;
 
 	if (o->noperands == 0)
@@ -139,13 +148,12 @@ static int take_operands(struct holder *h, const struct options *o)
 		return err_set(KV_EUSAGE,
 			       "'%s' is not a command: options come before KEY",
 			       *rest);
-	if (held != NULL && strcmp(held, o->operands[0]) == 0)
-		return err_set(KV_EUSAGE,
-			       "KEY is the name of the lock that this runs "
-			       "under, and would wait for it: rename one");
 	h->argv = rest;
-	h->lock.name = slice_str(o->operands[0]);
-	return client_check_key(h->lock.name);
+	cache->key = slice_str(o->operands[0]);
+	(void)snprintf(cache->lock_name, sizeof(cache->lock_name),
+		       "%.*s" LOCK_SUFFIX, (int)LOCK_KEY_MAX, o->operands[0]);
+	h->lock.name = slice_str(cache->lock_name);
+	return client_check_key(cache->key);
 }
 
 int main(int argc, char **argv)
@@ -170,7 +178,7 @@ int main(int argc, char **argv)
 	options_add_client(&o, &h->where,
 			   "store directory; a server starts on demand");
 	options_parse(&o, argc, argv);
-	r = take_operands(h, &o);
+	r = take_operands(&cache, &o);
 	if (r != 0)
 		return program_fail(r);
 	r = look_first(&cache);

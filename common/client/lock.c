@@ -376,14 +376,12 @@ static int insist(kv *db, const struct client_lock *lock, struct release *how)
 	return passes(r) ? KV_EUNREACHABLE : r; /* err_text() says more */
 }
 
-int lock_write(kv *db, const struct client_lock *lock, struct request *req)
+int lock_insist(kv *db, const struct request *req)
 {
 	uint64_t until = lock_clock_ms() + client_timeout_ms(db);
 	struct reply reply;
 	int r;
 
-	req->lock = lock->name;
-	req->token = lock->token;
 	while (passes(r = client_ask(db, req, &reply)) &&
 	       lock_clock_ms() < until)
 		poll(NULL, 0, PAUSE_MS);

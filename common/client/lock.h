@@ -99,10 +99,10 @@ int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next);
 int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 		  bool gives_up, uint64_t pause_ms, struct slice *dead);
 
-/* As client_ask() for a write that may be repeated, fenced by the lock. It
- * outlasts an outage of up to the kv's timeout. */
+/* As client_ask() for a write that may be repeated. It outlasts an outage of up
+ * to the kv's timeout. */
 struct request;
-int lock_write(kv *db, const struct client_lock *lock, struct request *req);
+int lock_insist(kv *db, const struct request *req);
 
 /* Ends the name of the lock under which "kv-queue add --new" compares and adds.
  */

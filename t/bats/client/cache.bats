@@ -122,8 +122,15 @@ is_new() { [ "$(kv-cache short echo new)" = new ]; }
 	[ ! -e s ]
 }
 
-@test "a call under the lock that it would wait for is refused" {
-	run -2 kv-lock report kv-cache report echo filled
-	assert_output --partial 'would wait for it'
-	assert_equal "$(kv-lock other kv-cache report echo filled)" filled
+@test "a lock or a hold that has the key's name does not delay it" {
+	assert_equal "$(timeout 60 kv-lock report kv-cache report echo filled)" filled
+	kv-lock --hold 1h mail true
+	assert_equal "$(timeout 60 kv-cache mail echo filled)" filled
+	assert_equal "$(kv-cache mail false)" filled
+}
+
+@test "a value that was stored while the command ran is kept" {
+	run -0 kv-cache k sh -c 'kv-set k newer; echo older'
+	assert_output older
+	assert_equal "$(kv-get k)" newer
 }
