@@ -404,6 +404,11 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 
 		if (r != 0)
 			return give_up(each, command, r);
+		if (each->halts &&
+		    deaths_found(each->deaths, db, each->lock->ttl_ms / 12)) {
+			tally->halted = tally->draining = true;
+			break; /* leaving the queue releases this job */
+		}
 		tally->is_last[each->number] =
 			q->limit != 0 && q->tries + 1 >= q->limit;
 		tally->ran = tally->busy[each->number] = true;
@@ -423,8 +428,15 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 int each_status(const struct each *each)
 {
 	const struct tally *tally = each->tally;
+	int r = tally->halted || !tally->draining
+			? deaths_report(each->deaths, each->where)
+			: 0;
 
-	if (tally->given_up != 0 || tally->halted)
+	if (r != 0) {
+		program_complain();
+		return err_exit_status(r);
+	}
+	if (tally->given_up != 0 || tally->halted || each->deaths->found)
 		return 1;
 	if (tally->draining)
 		return 0;

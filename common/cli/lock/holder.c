@@ -314,8 +314,9 @@ static int run(void *arg)
 static int run_queue(struct holder *h)
 {
 	static struct tally alone;
+	static struct deaths deaths;
 	struct each *each = &h->each;
-	int status;
+	int status, r;
 
 	each->where = &h->where;
 	each->lock = &h->lock;
@@ -323,12 +324,20 @@ static int run_queue(struct holder *h)
 	each->quiet = h->quiet;
 	each->is_watched = isatty(STDERR_FILENO);
 	each->idle = (int)h->refused;
-	if (each_is_supervised(each))
-		return pool_run(each, run, h);
-	each->tally = &alone;
-	printing_init(&alone.printing);
-	status = run(h);
-	return status != 0 ? status : each_status(each);
+	each->deaths = &deaths;
+	r = deaths_begin(&deaths, each);
+	if (r != 0) {
+		status = report_failure(h, r);
+	} else if (each_is_supervised(each)) {
+		status = pool_run(each, run, h);
+	} else {
+		each->tally = &alone;
+		printing_init(&alone.printing);
+		status = run(h);
+		status = status != 0 ? status : each_status(each);
+	}
+	deaths_release(&deaths);
+	return status;
 }
 
 int holder_run(struct holder *h)

@@ -337,8 +337,10 @@ static int print_with_values(struct job_listing *l, const struct item *items,
 	return r;
 }
 
-static int print_jobs(struct job_listing *l, const struct item *items, size_t n)
+static int print_jobs(void *arg, const struct item *items, size_t n)
 {
+	struct job_listing *l = arg;
+
 	if (l->flags & LIST_VALUES)
 		return print_with_values(l, items, n);
 	for (size_t i = 0; i < n; i++)
@@ -346,15 +348,24 @@ static int print_jobs(struct job_listing *l, const struct item *items, size_t n)
 	return out_step(l->out);
 }
 
-int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, uint64_t issued,
-		   struct out *out)
+bool lock_job_has_died(const struct item *job)
+{
+	struct slice rest = job->value;
+
+	if (slice_eq(next_column(&rest), slice_str("deleted")))
+		return false;
+	(void)next_column(&rest);
+	(void)next_column(&rest);
+	return slice_eq(next_column(&rest), slice_str("died"));
+}
+
+int lock_walk_jobs(kv *db, struct slice prefix, job_page_fn *fn, void *arg)
 {
 	struct request req = {
 		.op = OP_LOCKS,
 		.range.prefix = prefix,
 		.job.action = JOB_LIST,
 	};
-	struct job_listing l = {db, out, flags, prefix, KV_ENOTFOUND, issued};
 	struct arena memory = {0};
 	struct reply reply, page;
 	int r = 0;
@@ -373,8 +384,17 @@ int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, uint64_t issued,
 			break;
 		}
 		req.range.from = page.items[page.nitems - 1].key;
-		r = print_jobs(&l, page.items + seen, page.nitems - seen);
+		r = fn(arg, page.items + seen, page.nitems - seen);
 	}
 	arena_release(&memory);
+	return r;
+}
+
+int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, uint64_t issued,
+		   struct out *out)
+{
+	struct job_listing l = {db, out, flags, prefix, KV_ENOTFOUND, issued};
+	int r = lock_walk_jobs(db, prefix, print_jobs, &l);
+
 	return r != 0 ? r : l.result;
 }

@@ -5,6 +5,7 @@
 #ifndef CLI_LOCK_PARTS_H
 #define CLI_LOCK_PARTS_H
 
+#include "base/arena.h"
 #include "base/err.h"
 #include "cli/lock/capture.h"
 #include "cli/progress.h"
@@ -141,6 +142,7 @@ struct each {
 	bool has_drain;		  /* --drain was given */
 	unsigned workers, number; /* how many, and which one this is */
 	struct tally *tally;
+	struct deaths *deaths;
 };
 
 /* Whether the workers run below a supervisor, where the terminal's signals
@@ -159,6 +161,27 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 
 /* The exit status when all workers have returned 0. */
 int each_status(const struct each *each);
+
+/* ---- missed.c ---- */
+
+/* Dead letters whose last worker died. */
+struct deaths {
+	const struct client_queue *queue;
+	struct buf earlier;  /* struct slice, sorted: their keys at the start */
+	struct arena memory; /* of those keys */
+	bool found;	     /* another one */
+	uint64_t listed, next_ms; /* to limit the cost of deaths_found() */
+};
+
+/* Before the first job. KV_EUNREACHABLE; other errors are left to the workers.
+ */
+int deaths_begin(struct deaths *d, const struct each *each);
+/* Whether there is a new one. False after an error, or if it is too soon to
+ * list many dead letters again. */
+bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms);
+/* Prints the new ones, and sets d->found. 0 or KV_E... */
+int deaths_report(struct deaths *d, const struct kv_options *where);
+void deaths_release(struct deaths *d);
 
 /* ---- arguments.c ---- */
 
@@ -201,6 +224,15 @@ int lock_list_open(kv **db, const struct kv_options *where);
 /* Appends a line for each lock whose name begins with the prefix: name, token,
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
+
+/* Calls `fn` for each page of the locks and jobs with that prefix, in key
+ * order, until it returns an error. */
+struct item;
+typedef int job_page_fn(void *arg, const struct item *jobs, size_t n);
+int lock_walk_jobs(kv *db, struct slice prefix, job_page_fn *fn, void *arg);
+
+/* Whether the last failure of such a job was the death of its worker. */
+bool lock_job_has_died(const struct item *job);
 
 /* LIST_QUEUE: not the lock of "add --new". */
 enum list_flag { LIST_JSON = 1, LIST_VALUES = 2, LIST_QUEUE = 4 };

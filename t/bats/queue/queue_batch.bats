@@ -537,3 +537,38 @@ add_at_once() {
 	run -2 kv-queue work q: xargs sed -i s/a/b/ {}
 	assert_output --partial 'would not be replaced'
 }
+
+@test "a job that is given up because another worker died makes the status 1" {
+	unset KV_DIR
+	start_server
+	for n in 1 2; do
+		kv-set "q:$n" x
+		kv-queue work --tries 1 q: sh -c 'echo >held; exec sleep 600' 3>&- &
+		doomed=$!
+		servers+=("$doomed")
+		await_fifo held
+		worker -P $n -E 0 --tries 1 q: true
+		eventually has_waiters $n
+		kill -KILL "$doomed"
+		ended 1 "$worker"
+		assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:q:$n'"
+	done
+	kv-set q:3 x
+	run -0 kv-queue work --halt --tries 1 q: true
+	assert_output ''
+}
+
+@test "--halt starts no job after another worker has died in a last attempt" {
+	printf 'q:%s\tx\n' a b c | kv-set --bulk
+	kv-queue work --tries 1 q: sh -c 'echo >held; exec sleep 600' 3>&- &
+	doomed=$!
+	servers+=("$doomed")
+	await_fifo held
+	worker --halt --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kill -KILL "$doomed"
+	eventually exists dead:q:a
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(kv-queue list q: | cut -f 1,2)" $'q:c\tready'
+}
