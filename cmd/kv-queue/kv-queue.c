@@ -351,33 +351,43 @@ static int check_options(struct job *job, const struct subcommand *command,
 	return holder_check_options(&job->holder);
 }
 
-/* Whether the name and a separator are a queue with jobs. After a colon any key
- * counts, but neither img-2026.txt nor img-eu:SERIAL is a job of img-. */
+/* Whether the name and a separator are a queue with jobs. After a colon or
+ * slash any string counts, and elsewhere a number: img-17, but not
+ * img-2026.txt. */
 static bool has_jobs_after(kv *db, struct slice name, char separator)
 {
 	char from[KV_KEY_MAX + 1];
-	const struct slice queue = slice_of(from, name.len + 1);
-	const struct request req = {
-		.op = OP_SCAN,
-		.has_range = true,
-		.range = {.prefix = queue, .limit = 1, .keys_only = true}};
-	struct reply reply;
+	const struct client_queue q = {.prefix = slice_of(from, name.len + 1),
+				       .nested = true};
+	struct buf key = {0};
+	bool found;
 
 	assert(name.len < KV_KEY_MAX);
 	memcpy(from, name.data, name.len);
 	from[name.len] = separator;
-	return client_ask(db, &req, &reply) == 0 && reply.nitems != 0 &&
-	       (separator == ':' ||
-		(reply.items->key.len >= queue.len + SERIAL_DIGITS &&
-		 name_trailing_digits(reply.items->key) ==
-			 reply.items->key.len - queue.len));
+	found = queue_find_key(db, &q, true, &key) == 0 &&
+		(separator == ':' || separator == '/' ||
+		 name_trailing_digits(buf_slice(&key)) ==
+			 key.len - q.prefix.len);
+	buf_release(&key);
+	return found;
 }
 
-/* "mail" for the queue "mail:" would seem to be empty. A store that cannot be
- * read is left to the subcommand. */
-static int examine_name(struct holder *h)
+static bool has_own_jobs(kv *db, struct slice name, uint64_t issued)
 {
-	const struct slice name = h->queue.prefix;
+	const struct client_queue q = {.prefix = name, .issued = issued};
+	struct buf key = {0};
+	int r = queue_find_key(db, &q, true, &key);
+
+	buf_release(&key);
+	return r == 0;
+}
+
+/* "mail" for the queue "mail:" would seem to be empty. `name` is the queue's,
+ * or that of its dead letters. A store that cannot be read is left to the
+ * subcommand. */
+static int examine_name(struct holder *h, struct slice name)
+{
 	struct kv_options where = h->where;
 	struct reply reply;
 	kv *db = NULL;
@@ -392,7 +402,8 @@ static int examine_name(struct holder *h)
 	if (client_ask(db, &(struct request){.op = OP_FLOOR}, &reply) == 0)
 		h->queue.issued = reply.count;
 	for (const char *c = ":/.-_"; r == 0 && *c != '\0'; c++)
-		if (has_jobs_after(db, name, *c))
+		if (has_jobs_after(db, name, *c) &&
+		    !has_own_jobs(db, name, h->queue.issued))
 			r = err_set(KV_EUSAGE,
 				    "'%s' does not include the keys of '%s%c': "
 				    "write the separator if they are the jobs, "
@@ -423,7 +434,10 @@ int main(int argc, char **argv)
 			"expected add, work, list, wait, cancel or retry"));
 	r = check_options(&job, command, &o);
 	if (r == 0 && command->run != add)
-		r = examine_name(&job.holder);
+		r = examine_name(&job.holder,
+				 command->run == retry
+					 ? job.holder.queue.dead
+					 : job.holder.queue.prefix);
 	if (r != 0)
 		return program_fail(r);
 	if (command->run == NULL) {

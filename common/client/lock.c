@@ -215,7 +215,7 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 		}
 		if (r != 0 && lock->queue != NULL &&
 		    lock->queue->before_wait != NULL)
-			lock->queue->before_wait();
+			lock->queue->before_wait(db, r);
 		now = lock_clock_ms();
 		/* Without a quorum, the next attempt would take as long. It may
 		 * outlast the timeout only if the user has asked to wait. */

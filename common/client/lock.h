@@ -20,8 +20,9 @@ struct client_queue {
 	uint32_t limit;	      /* after this many failures; 0: never, */
 	struct slice dead;    /* a job moves to this prefix */
 	struct slice results; /* the prefix of its result; empty: none */
-	/* Called whenever a request of lock_take() got no job; may be NULL. */
-	void (*before_wait)(void);
+	/* Gets the result whenever a request of lock_take() got no job; may be
+	 * NULL. */
+	void (*before_wait)(kv *db, int result);
 	/* The one that was taken; there is a NUL behind both. */
 	struct buf key, value;
 	uint64_t version;

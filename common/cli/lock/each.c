@@ -27,31 +27,52 @@
 enum phase { WORKING, WAITING, EXITING };
 
 static _Atomic enum phase phase;
-static struct tally *drained;
+static const struct each *worker;
 static struct command *waiting;
+
+static void exit_drained(void)
+{
+	_exit(worker->tally->given_up != 0 ? EXIT_FAILURE : EXIT_SUCCESS);
+}
 
 static void on_drain(int sig)
 {
 	enum phase expected = WAITING;
 
 	(void)sig;
-	drained->draining = true;
+	worker->tally->draining = true;
 	if (atomic_compare_exchange_strong(&phase, &expected, EXITING))
-		_exit(EXIT_SUCCESS);
+		exit_drained();
 }
 
 static void enter_phase(enum phase next)
 {
 	if (atomic_exchange(&phase, next) == EXITING)
-		_exit(EXIT_SUCCESS);
+		exit_drained();
 }
 
-static void before_wait(void)
+/* A service is not refused: jobs of its own may come, and the nested ones may
+ * have their worker. */
+static void mention_nested(kv *db)
+{
+	static bool has_looked;
+
+	if (has_looked || worker->number != 0 || worker->tally->ran ||
+	    !worker->lock->queue->endless || worker->wait_ms != UINT64_MAX)
+		return;
+	has_looked = true;
+	if (queue_has_nested(db, worker->lock->queue))
+		program_complain();
+}
+
+static void before_wait(kv *db, int result)
 {
 	run_dismiss(waiting);
 	enter_phase(WAITING);
-	if (drained->draining)
-		_exit(EXIT_SUCCESS);
+	if (worker->tally->draining)
+		exit_drained();
+	if (result == KV_ENOTFOUND)
+		mention_nested(db);
 }
 
 static void catch_drain(const struct each *each)
@@ -62,7 +83,7 @@ static void catch_drain(const struct each *each)
 	};
 	sigset_t set;
 
-	drained = each->tally;
+	worker = each;
 	each->lock->queue->before_wait = before_wait;
 	sigaction(each->drain_signal, &action, NULL);
 	sigemptyset(&set);
@@ -369,12 +390,17 @@ static int take(const struct each *each, kv *db)
 }
 
 /* The worker has got no job, for this reason. */
-static int give_up(const struct each *each, struct command *command, int r)
+static int give_up(const struct each *each, kv *db, struct command *command,
+		   int r)
 {
 	struct tally *tally = each->tally;
+	bool is_nested = r == KV_ENOTFOUND && !tally->ran &&
+			 queue_has_nested(db, each->lock->queue);
 
 	tally->remain = r == KV_ECONDITION;
-	if (r == KV_ECONDITION && !atomic_exchange(&tally->told, true))
+	tally->nested = is_nested;
+	if ((r == KV_ECONDITION || is_nested) &&
+	    !atomic_exchange(&tally->told, true))
 		snprintf(tally->why, sizeof(tally->why), "%s", err_text());
 	if (r == KV_ECONDITION || r == KV_ENOTFOUND)
 		return 0;
@@ -403,7 +429,7 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 		bool goes_on;
 
 		if (r != 0)
-			return give_up(each, command, r);
+			return give_up(each, db, command, r);
 		if (each->halts &&
 		    deaths_found(each->deaths, db, each->lock->ttl_ms / 12)) {
 			tally->halted = tally->draining = true;
@@ -442,7 +468,7 @@ int each_status(const struct each *each)
 		return 0;
 	if (tally->ran)
 		return tally->remain ? tally->failed : 0;
-	if (tally->remain && !each->quiet)
+	if (tally->nested || (tally->remain && !each->quiet))
 		program_log("", program_invocation_short_name, tally->why);
-	return each->idle;
+	return tally->nested ? err_exit_status(KV_EUSAGE) : each->idle;
 }

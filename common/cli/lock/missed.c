@@ -4,19 +4,25 @@
  * The server gives up on a job when the worker of its last attempt dies, and
  * notifies nobody. So the other workers compare the dead letters with those
  * that were there when they started.
+ *
+ * A queue that has only the jobs of nested queues is reported as empty.
  */
 #include "cli/program.h"
 
 #include "cli/lock/parts.h"
 #include "client/client.h"
 #include "client/follow.h"
+#include "client/open.h"
 #include "txn/name.h"
+#include "txn/range.h"
+#include "types/part.h"
 
 #include <stdlib.h>
 
 /* Dead letters that may be listed for each ms of work, to take a tenth of it.
  */
 #define LISTED_PER_MS 20u
+#define SCAN_PAGE 256u
 
 /* ---- the jobs of dead workers ---- */
 
@@ -97,7 +103,8 @@ static int list_dead(struct deaths *d, const struct kv_options *where,
 	return r;
 }
 
-/* It reads the files, because a server that starts finds the dead workers. */
+/* It reads the files, because a server that starts finds the dead workers. The
+ * directory may have yet to be created. */
 int deaths_begin(struct deaths *d, const struct each *each)
 {
 	struct kv_options where = *each->where;
@@ -109,7 +116,9 @@ int deaths_begin(struct deaths *d, const struct each *each)
 	where.server_only = where.create = false;
 	where.read_only = true;
 	r = list_dead(d, &where, remember);
-	return client_is_transient(r) ? KV_EUNREACHABLE : 0;
+	return client_is_transient(r) && open_named_dir(&where) == NULL
+		       ? KV_EUNREACHABLE
+		       : 0;
 }
 
 bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)
@@ -135,4 +144,67 @@ void deaths_release(struct deaths *d)
 {
 	buf_release(&d->earlier);
 	arena_release(&d->memory);
+}
+
+/* ---- the keys of other queues ---- */
+
+static bool has_job(const struct client_queue *q, struct slice key)
+{
+	return q->nested || name_has_job(q->prefix, key, q->issued);
+}
+
+int queue_find_key(kv *db, const struct client_queue *q, bool is_job,
+		   struct buf *key)
+{
+	struct request req = {.op = OP_SCAN,
+			      .range = {q->prefix, .limit = SCAN_PAGE},
+			      .has_range = true,
+			      .wants_sizes = true};
+	struct reply reply;
+	int r;
+
+	while ((r = client_ask(db, &req, &reply)) == 0) {
+		struct slice last = {0}, rest;
+
+		buf_clear(key);
+		for (size_t i = 0; i < reply.nitems; i++) {
+			last = reply.items[i].key;
+			if (item_summary(&reply.items[i]).type == TYPE_STRING &&
+			    has_job(q, last) == is_job) {
+				buf_append_slice(key, last);
+				return buf_failed(key) ? err_no_memory("a key")
+						       : 0;
+			}
+		}
+		if (reply.cursor.len == 0 || last.len == 0)
+			return KV_ENOTFOUND;
+		rest = is_job && !has_job(q, last)
+			       ? name_foreign_range(q->prefix, last)
+			       : slice_of(NULL, 0);
+		if (!prefix_end(rest, key)) {
+			buf_append_slice(key, last);
+			buf_append_char(key, '\0');
+		}
+		if (buf_failed(key))
+			return err_no_memory("a key");
+		req.range.from = buf_slice(key);
+	}
+	return r;
+}
+
+bool queue_has_nested(kv *db, const struct client_queue *q)
+{
+	char prefix[KEY_TEXT_MAX], text[KEY_TEXT_MAX];
+	struct buf key = {0};
+	bool found = !q->nested && !name_is_bare(q->prefix) &&
+		     queue_find_key(db, q, false, &key) == 0;
+
+	if (found)
+		err_set(0,
+			"'%s' has only jobs of nested queues, such as '%s': "
+			"name that queue, or add --nested to run them all",
+			key_text(q->prefix, prefix),
+			key_text(buf_slice(&key), text));
+	buf_release(&key);
+	return found;
 }

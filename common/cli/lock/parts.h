@@ -116,6 +116,7 @@ struct tally {
 	_Atomic int failed;    /* the status of the last one that failed */
 	_Atomic uint64_t done, failures, given_up;
 	_Atomic bool remain; /* jobs, when the last worker gave up waiting */
+	_Atomic bool nested; /* instead, only those of other queues did */
 	_Atomic bool complained; /* about an error that each of them gets */
 	_Atomic bool told;	 /* `why` is set */
 	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
@@ -182,6 +183,13 @@ bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms);
 /* Prints the new ones, and sets d->found. 0 or KV_E... */
 int deaths_report(struct deaths *d, const struct kv_options *where);
 void deaths_release(struct deaths *d);
+
+/* The first string with the queue's prefix that is its job, or that is not.
+ * KV_ENOTFOUND, KV_E... */
+int queue_find_key(kv *db, const struct client_queue *q, bool is_job,
+		   struct buf *key);
+/* For a queue without jobs of its own. If so, err_text() says what to do. */
+bool queue_has_nested(kv *db, const struct client_queue *q);
 
 /* ---- arguments.c ---- */
 

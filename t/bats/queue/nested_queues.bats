@@ -114,11 +114,27 @@ jobs_stay_apart() {
 	kv-queue add print: plain
 	kv-set print:user:17 named
 	assert_equal "$(kv-queue work --arg print: echo | sort | xargs)" 'named plain'
-	run -1 kv-queue work print: false
+	for options in -n '-E 0' '-P 2' '-w 0.01'; do
+		# shellcheck disable=SC2086 # several words
+		run -2 kv-queue work $options print: false
+		assert_output --regexp "^kv-queue: 'print:' has only .* 'print:colour:[0-9]+'.* --nested to run them all$"
+	done
 	assert_equal "$(kv-queue list print: | wc -l)" 500
 	kv-del -f -p print:colour:
 	kv-queue add print:colour: red
 	assert_equal "$(kv-queue work --nested print: cat)" red
+}
+
+@test "a service that finds only nested jobs says so, and waits for its own" {
+	load ../support/waits
+	start_server
+	kv-queue add print:colour: red
+	kv-queue work -w --arg print: touch 2>err 3>&- &
+	servers+=("$!")
+	eventually grep -q -- --nested err
+	kv-queue add print: plain
+	eventually test -e plain
+	[ ! -e red ]
 }
 
 @test "a worker waits for a delayed job that lies behind nested ones" {
@@ -157,9 +173,9 @@ jobs_stay_apart() {
 		run -2 kv-queue $command
 		assert_output --partial "'mail:'"
 	done
-	kv-set post:ada x
+	printf '%s\tx\n' post:ada spool/a.txt task_1 | kv-set --bulk
 	for queue in sms/ img- print:colour:; do kv-queue add $queue x; done
-	for name in post sms img print; do
+	for name in post spool task sms img print; do
 		run -2 kv-queue wait -n $name
 		assert_output --partial 'write the separator'
 	done
@@ -167,4 +183,35 @@ jobs_stay_apart() {
 	kv-queue wait -n doc
 	kv-queue add fax-eu: x
 	kv-queue wait -n fax
+}
+
+@test "a bare name that has jobs is accepted beside keys with a separator" {
+	export KV_DIR=s
+	kv-set jobs:config keep
+	seq -f $'jobs-%03g\tkeep' 600 | kv-set --bulk
+	kv-queue add jobs: keep
+	kv-queue add jobs one
+	key=$(kv-queue add jobs two)
+	kv-queue cancel jobs "$key"
+	assert_equal "$(kv-queue list -v jobs | cut -f 6)" one
+	run -1 kv-queue wait -n jobs
+	run -1 kv-queue work --tries 1 jobs false
+	kv-queue retry jobs
+	assert_equal "$(kv-queue work jobs cat)" one
+	assert_equal "$(kv-get -v -p '' | uniq -c | xargs)" '602 keep'
+}
+
+@test "a collection beside a bare name is a job of neither queue" {
+	export KV_DIR=s
+	printf '{"key":"%s","type":"set","value":["a"]}\n' jobs:seen jobs7 | kv-set --bulk --json
+	kv-queue wait -n jobs
+	kv-queue add jobs: x
+	run -2 kv-queue wait -n jobs
+}
+
+@test "retry refuses a name whose separator was forgotten" {
+	export KV_DIR=s
+	kv-set dead:mail:17 x
+	run -2 kv-queue retry mail
+	assert_output --partial 'write the separator'
 }

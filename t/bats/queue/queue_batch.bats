@@ -572,3 +572,19 @@ add_at_once() {
 	ended 1 "$worker"
 	assert_equal "$(kv-queue list q: | cut -f 1,2)" $'q:c\tready'
 }
+
+@test "a worker that has given up on a job exits 1 when it is drained while idle" {
+	unset KV_DIR
+	start_server
+	kv-set q:a x
+	worker -w --tries 1 q: false
+	eventually exists dead:q:a
+	eventually has_waiters 1
+	kill -URG "$worker"
+	ended 1 "$worker"
+}
+
+@test "a worker with --tries and --wait creates its store" {
+	run -0 kv-queue work -w 0.01 -E 0 --tries 2 q: true
+	assert_output ''
+}
