@@ -20,8 +20,9 @@ struct client_queue {
 	uint32_t limit;	      /* after this many failures; 0: never, */
 	struct slice dead;    /* a job moves to this prefix */
 	struct slice results; /* the prefix of its result; empty: none */
-	/* Called whenever a request of lock_take() got no job; may be NULL. */
-	void (*before_wait)(void);
+	/* Gets the result whenever a request of lock_take() got no job; may be
+	 * NULL. */
+	void (*before_wait)(kv *db, int result);
 	/* The one that was taken; there is a NUL behind both. */
 	struct buf key, value;
 	uint64_t version;
@@ -99,10 +100,10 @@ int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next);
 int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 		  bool gives_up, uint64_t pause_ms, struct slice *dead);
 
-/* As client_ask() for a write that may be repeated, fenced by the lock. It
- * outlasts an outage of up to the kv's timeout. */
+/* As client_ask() for a write that may be repeated. It outlasts an outage of up
+ * to the kv's timeout. */
 struct request;
-int lock_write(kv *db, const struct client_lock *lock, struct request *req);
+int lock_insist(kv *db, const struct request *req);
 
 /* Ends the name of the lock under which "kv-queue add --new" compares and adds.
  */

@@ -5,6 +5,7 @@
 #ifndef CLI_LOCK_PARTS_H
 #define CLI_LOCK_PARTS_H
 
+#include "base/arena.h"
 #include "base/err.h"
 #include "cli/lock/capture.h"
 #include "cli/progress.h"
@@ -115,6 +116,7 @@ struct tally {
 	_Atomic int failed;    /* the status of the last one that failed */
 	_Atomic uint64_t done, failures, given_up;
 	_Atomic bool remain; /* jobs, when the last worker gave up waiting */
+	_Atomic bool nested; /* instead, only those of other queues did */
 	_Atomic bool complained; /* about an error that each of them gets */
 	_Atomic bool told;	 /* `why` is set */
 	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
@@ -141,6 +143,7 @@ struct each {
 	bool has_drain;		  /* --drain was given */
 	unsigned workers, number; /* how many, and which one this is */
 	struct tally *tally;
+	struct deaths *deaths;
 };
 
 /* Whether the workers run below a supervisor, where the terminal's signals
@@ -159,6 +162,34 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 
 /* The exit status when all workers have returned 0. */
 int each_status(const struct each *each);
+
+/* ---- missed.c ---- */
+
+/* Dead letters whose last worker died. */
+struct deaths {
+	const struct client_queue *queue;
+	struct buf earlier;  /* struct slice, sorted: their keys at the start */
+	struct arena memory; /* of those keys */
+	bool found;	     /* another one */
+	uint64_t listed, next_ms; /* to limit the cost of deaths_found() */
+};
+
+/* Before the first job. KV_EUNREACHABLE; other errors are left to the workers.
+ */
+int deaths_begin(struct deaths *d, const struct each *each);
+/* Whether there is a new one. False after an error, or if it is too soon to
+ * list many dead letters again. */
+bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms);
+/* Prints the new ones, and sets d->found. 0 or KV_E... */
+int deaths_report(struct deaths *d, const struct kv_options *where);
+void deaths_release(struct deaths *d);
+
+/* The first string with the queue's prefix that is its job, or that is not.
+ * KV_ENOTFOUND, KV_E... */
+int queue_find_key(kv *db, const struct client_queue *q, bool is_job,
+		   struct buf *key);
+/* For a queue without jobs of its own. If so, err_text() says what to do. */
+bool queue_has_nested(kv *db, const struct client_queue *q);
 
 /* ---- arguments.c ---- */
 
@@ -201,6 +232,15 @@ int lock_list_open(kv **db, const struct kv_options *where);
 /* Appends a line for each lock whose name begins with the prefix: name, token,
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
+
+/* Calls `fn` for each page of the locks and jobs with that prefix, in key
+ * order, until it returns an error. */
+struct item;
+typedef int job_page_fn(void *arg, const struct item *jobs, size_t n);
+int lock_walk_jobs(kv *db, struct slice prefix, job_page_fn *fn, void *arg);
+
+/* Whether the last failure of such a job was the death of its worker. */
+bool lock_job_has_died(const struct item *job);
 
 /* LIST_QUEUE: not the lock of "add --new". */
 enum list_flag { LIST_JSON = 1, LIST_VALUES = 2, LIST_QUEUE = 4 };

@@ -59,7 +59,7 @@ refused() {
 
 @test "an unknown placeholder, or a job that a script would not see, is refused" {
 	add a
-	for word in 'out/{#}.txt' '{%}' '{//}' '{1}' 'x/{1.}'; do
+	for word in 'out/{#}.txt' '{%}' '{//}' '{1}' 'x/{1.}' '--in={1}' '{2}' 'x_{2/}'; do
 		refused '{' --arg q: true {} "$word"
 	done
 	refused '$0' --arg q: sh -c 'gzip "$1"'
@@ -105,6 +105,12 @@ accepted() {
 	accepted runuser -u app -- gzip -c {}
 	accepted ssh -i key -v root@{} uptime
 	accepted ssh -p
+}
+
+@test "a repetition in a regular expression is no placeholder" {
+	add a--b
+	assert_equal "$(kv-queue work q: sed -E 's/-{2}/x/')" axb
+	accepted sed -E 's/_{2}|={3}|/{2}//' {}
 }
 
 @test "-I implies --arg, so the job is not on standard input" {
@@ -255,4 +261,12 @@ on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 	assert_equal "$(kv-queue work --arg q: flock file wc -c)" '4 text'
 	add text
 	assert_equal "$(kv-queue work --arg q: flock file grep -c 'a b')" 1
+}
+
+@test "a later --wait, --backoff or --drain overrides an earlier one" {
+	add a
+	run -3 kv-queue work -w 1h -w 0 --backoff 5 --backoff 1h --drain HUP --drain TERM q: sh -c 'exit 3'
+	assert_output --partial 'retrying in 3600 s'
+	run -1 kv-queue wait -w 1h -w 0 q:
+	run -1 kv-lock name kv-lock -w 1h -w 0 name true
 }
