@@ -194,6 +194,8 @@ check_heir() {
 	assert_equal "$(find archive -name '*.base' -o -name '*.changes' | wc -l)" 1
 }
 
+is_past() { [ "$(date +%s)" -gt "$1" ]; }
+
 @test "pruning keeps it also if the restore took a base" {
 	fill
 	cp -a s earlier
@@ -203,6 +205,8 @@ check_heir() {
 	rm -r s
 	mv earlier s
 	kv-backup --restore archive
+	# That base must be older than the cutoff, which counts in seconds.
+	eventually is_past "$(($(date +%s) + 1))"
 	kv-backup --prune --keep 0s archive
 	kv-backup --restore -d new archive
 	contents -d new | cmp - expected
@@ -221,6 +225,8 @@ check_follow() {
 	eventually default_has later
 	kill "$backup"
 	reap "$backup"
+	run -69 kv-backup --follow -d absent archive
+	default_has later
 }
 
 @test "--follow changes the default state only when it has added a file" {
