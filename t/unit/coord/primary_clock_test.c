@@ -263,6 +263,31 @@ static void a_vote_counts_only_if_the_voters_clock_is_known(void)
 	finish();
 }
 
+/* Its round trip is longer than the difference between the clocks. */
+static void a_slow_answer_settles_no_time(void)
+{
+	struct frame answer = {.kind = FRAME_TIME};
+	struct peer_clock *c;
+	struct primary *p;
+
+	begin(2);
+	sim_run_ms(net, 10000);
+	p = sim_primary(net, 1);
+	c = &p->clocks.peers[0];
+	CHECK(c->is_known);
+	sim_enter(&net->nodes[1]);
+	p->clocks.settled_ms = 0;
+	c->is_known = false;
+	answer.time.asked_ms = (p->now - 8000) << 8; /* in slot 0 */
+	answer.time.wall_ms = sim_wall_ms(&net->nodes[1]) - 1000;
+	primary_clock_told(p, &answer);
+	CHECK(c->is_known);
+	CHECK_INT(p->clocks.settled_ms, 0);
+	sim_run_ms(net, 3000);
+	CHECK(p->clocks.settled_ms != 0);
+	finish();
+}
+
 TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
 	  T(the_log_decides_between_two_clocks),
 	  T(a_clock_that_stood_still_shortens_no_ttl),
@@ -271,4 +296,5 @@ TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
 	  T(two_clocks_of_five_outvote_a_later_one),
 	  T(one_slow_clock_of_two_shortens_no_ttl),
 	  T(a_vote_counts_only_if_the_voters_clock_is_known),
+	  T(a_slow_answer_settles_no_time),
 	  T(clocks_that_all_disagree_keep_one_time))
