@@ -223,8 +223,9 @@ check_follow() {
 	backup=$!
 	servers+=("$backup")
 	eventually default_has later
-	kill "$backup"
-	reap "$backup"
+	# An orderly exit would remove the lapsed note.
+	kill -KILL "$backup"
+	reap "$backup" || true
 	run -69 kv-backup --follow -d absent archive
 	default_has later
 }
@@ -254,6 +255,12 @@ check_follow() {
 	spoil
 	kv-backup --restore --at "$cursor" archive
 	contents | cmp - good
+}
+
+@test "--at takes no fraction for a cursor" {
+	fill
+	run ! kv-backup --dump --at "$first.5" archive
+	assert_output --partial "'$first.5'"
 }
 
 @test "a mirror of the archive that deletes nothing has the latest state" {
