@@ -194,6 +194,8 @@ check_heir() {
 	assert_equal "$(find archive -name '*.base' -o -name '*.changes' | wc -l)" 1
 }
 
+is_past() { [ "$(date +%s)" -gt "$1" ]; }
+
 @test "pruning keeps it also if the restore took a base" {
 	fill
 	cp -a s earlier
@@ -203,6 +205,8 @@ check_heir() {
 	rm -r s
 	mv earlier s
 	kv-backup --restore archive
+	# That base must be older than the cutoff, which counts in seconds.
+	eventually is_past "$(($(date +%s) + 1))"
 	kv-backup --prune --keep 0s archive
 	kv-backup --restore -d new archive
 	contents -d new | cmp - expected
@@ -219,8 +223,11 @@ check_follow() {
 	backup=$!
 	servers+=("$backup")
 	eventually default_has later
-	kill "$backup"
-	reap "$backup"
+	# An orderly exit would remove the lapsed note.
+	kill -KILL "$backup"
+	reap "$backup" || true
+	run -69 kv-backup --follow -d absent archive
+	default_has later
 }
 
 @test "--follow changes the default state only when it has added a file" {
@@ -248,6 +255,12 @@ check_follow() {
 	spoil
 	kv-backup --restore --at "$cursor" archive
 	contents | cmp - good
+}
+
+@test "--at takes no fraction for a cursor" {
+	fill
+	run ! kv-backup --dump --at "$first.5" archive
+	assert_output --partial "'$first.5'"
 }
 
 @test "a mirror of the archive that deletes nothing has the latest state" {
