@@ -40,9 +40,9 @@ struct merge_job;
 
 enum { CATALOG_WORDS, CATALOG_MEMBERS, CATALOGS };
 
-#define CATALOGS_FOREACH(c, e)                            \
-	for (typeof(&(e)->catalogs[0]) c = (e)->catalogs; \
-	     c < (e)->catalogs + CATALOGS; c++)
+#define CATALOGS_FOREACH(c, e)                              \
+	for (typeof (&(e)->catalogs[0])(c) = (e)->catalogs; \
+	     (c) < (e)->catalogs + CATALOGS; (c)++)
 
 struct engine {
 	struct secondary secondary;
