@@ -207,6 +207,23 @@ void primary_clock_answer(struct primary *p, const struct frame *question)
 	(void)primary_send(p, question->clock.node, &answer);
 }
 
+static bool agree(int64_t a_ms, int64_t b_ms)
+{
+	return llabs(a_ms - b_ms) <= CLOCK_TOLERANCE_MS;
+}
+
+/* The settled time tells which clock has stepped. It cannot tell which one
+ * drifts, because it is measured by this node's monotonic clock. */
+static void move_origin(struct peer_clocks *clocks, struct peer_clock *c,
+			int64_t origin)
+{
+	if (agree(c->origin_ms, origin) &&
+	    agree(c->origin_ms, clocks->own_origin_ms) &&
+	    !agree(origin, clocks->own_origin_ms))
+		clocks->settled_ms = 0;
+	c->origin_ms = origin;
+}
+
 void primary_clock_told(struct primary *p, const struct frame *answer)
 {
 	uint64_t slot = answer->time.asked_ms & ((1u << SLOT_BITS) - 1);
@@ -222,7 +239,7 @@ void primary_clock_told(struct primary *p, const struct frame *answer)
 	if (!c->is_known)
 		c->origin_ms = p->clocks.own_origin_ms;
 	if (llabs(c->origin_ms - origin) > doubt)
-		c->origin_ms = origin;
+		move_origin(&p->clocks, c, origin);
 	c->doubt_ms = doubt;
 	c->is_known = true;
 	follow_majority(p);

@@ -225,6 +225,25 @@ static void one_slow_clock_of_two_shortens_no_ttl(void)
 	}
 }
 
+/* When a clock runs fast, so does the monotonic one: only its peer sees it. */
+static void clocks_that_drift_apart_leave_doubt(void)
+{
+	struct primary *p;
+
+	begin(2);
+	p = sim_primary(net, 1);
+	sim_run_ms(net, 5000);
+	for (int64_t ahead_ms = 300; ahead_ms <= 3000; ahead_ms += 300) {
+		sim_skew(net, 2, ahead_ms);
+		sim_run_ms(net, 3000);
+	}
+	CHECK(p->clocks.is_in_doubt);
+	sim_skew(net, 2, 0);
+	sim_run_ms(net, 3000);
+	CHECK(!p->clocks.is_in_doubt);
+	finish();
+}
+
 static void clocks_that_all_disagree_keep_one_time(void)
 {
 	uint64_t began_us;
@@ -295,6 +314,7 @@ TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
 	  T(the_node_that_remembers_the_third_clock_leads),
 	  T(two_clocks_of_five_outvote_a_later_one),
 	  T(one_slow_clock_of_two_shortens_no_ttl),
+	  T(clocks_that_drift_apart_leave_doubt),
 	  T(a_vote_counts_only_if_the_voters_clock_is_known),
 	  T(a_slow_answer_settles_no_time),
 	  T(clocks_that_all_disagree_keep_one_time))
