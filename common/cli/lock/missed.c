@@ -104,7 +104,8 @@ static int list_dead(struct deaths *d, const struct kv_options *where,
 }
 
 /* It reads the files, because a server that starts finds the dead workers. The
- * directory may have yet to be created. */
+ * directory may have yet to be created. At an address it waits for the server,
+ * as the workers do. */
 int deaths_begin(struct deaths *d, const struct each *each)
 {
 	struct kv_options where = *each->where;
@@ -113,12 +114,12 @@ int deaths_begin(struct deaths *d, const struct each *each)
 	*d = (struct deaths){.queue = each->lock->queue};
 	if (d->queue->dead.len == 0)
 		return 0;
-	where.server_only = where.create = false;
+	where.server_only = open_named_dir(&where) == NULL;
+	where.create = false;
 	where.read_only = true;
 	r = list_dead(d, &where, remember);
-	return client_is_transient(r) && open_named_dir(&where) == NULL
-		       ? KV_EUNREACHABLE
-		       : 0;
+	return client_is_transient(r) && where.server_only ? KV_EUNREACHABLE
+							   : 0;
 }
 
 bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)

@@ -588,3 +588,26 @@ add_at_once() {
 	run -0 kv-queue work -w 0.01 -E 0 --tries 2 q: true
 	assert_output ''
 }
+
+# kill_in_job ARGUMENT... - starts a worker, and kills it when it runs a job.
+kill_in_job() {
+	kv-queue work "$@" sh -c 'echo >held; exec sleep 600' 3>&- &
+	servers+=("$!")
+	await_fifo held
+	kill -KILL "${servers[-1]}"
+}
+
+@test "a worker with --tries waits for a server, whose dead letters are not new" {
+	unset KV_DIR
+	start_server
+	kv-set q:a x
+	kill_in_job --tries 1 q:
+	eventually exists dead:q:a
+	kv-set q:b next
+	stop_server
+	run -69 kv-queue work -t 0.1 --tries 1 q: cat
+	worker -t 60 --tries 1 q: cat
+	start_server
+	ended 0 "$worker"
+	assert_equal "$(cat out err)" next
+}
