@@ -239,7 +239,7 @@ struct item;
 typedef int job_page_fn(void *arg, const struct item *jobs, size_t n);
 int lock_walk_jobs(kv *db, struct slice prefix, job_page_fn *fn, void *arg);
 
-/* Whether the last failure of such a job was the death of its worker. */
+/* Whether such a job became a dead letter by the death of its worker. */
 bool lock_job_has_died(const struct item *job);
 
 /* LIST_QUEUE: not the lock of "add --new". */

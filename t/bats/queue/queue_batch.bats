@@ -611,3 +611,16 @@ kill_in_job() {
 	ended 0 "$worker"
 	assert_equal "$(cat out err)" next
 }
+
+has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
+
+@test "the death of a worker on the dead letters does not fail the queue's worker" {
+	printf '%s\tx\n' q:a dead:q:old | kv-set --bulk
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kill_in_job dead:q:
+	eventually has_died dead:q:
+	notify_fifo go
+	ended 0 "$worker"
+	assert_equal "$(cat err)" ''
+}
