@@ -103,23 +103,25 @@ static int list_dead(struct deaths *d, const struct kv_options *where,
 	return r;
 }
 
-/* It reads the files, because a server that starts finds the dead workers. The
- * directory may have yet to be created. At an address it waits for the server,
- * as the workers do. */
+/* It reads the files, because a server that starts finds the dead workers.
+ * Without such files, it waits for the server as the workers do. */
 int deaths_begin(struct deaths *d, const struct each *each)
 {
-	struct kv_options where = *each->where;
-	int r;
+	struct kv_options files = *each->where;
+	int r = KV_EUNREACHABLE;
 
 	*d = (struct deaths){.queue = each->lock->queue};
 	if (d->queue->dead.len == 0)
 		return 0;
-	where.server_only = open_named_dir(&where) == NULL;
-	where.create = false;
-	where.read_only = true;
-	r = list_dead(d, &where, remember);
-	return client_is_transient(r) && where.server_only ? KV_EUNREACHABLE
-							   : 0;
+	files.server_only = files.create = false;
+	files.read_only = true;
+	if (open_named_dir(&files) != NULL)
+		r = list_dead(d, &files, remember);
+	if (client_is_transient(r)) {
+		buf_clear(&d->earlier);
+		r = list_dead(d, each->where, remember);
+	}
+	return client_is_transient(r) ? KV_EUNREACHABLE : 0;
 }
 
 bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)

@@ -624,3 +624,31 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 	ended 0 "$worker"
 	assert_equal "$(cat err)" ''
 }
+
+@test "a worker waits for the cluster of a directory, whose dead letters are not new" {
+	unset KV_DIR
+	run -0 kv-cluster run --nodes 1 -- sh -ec '
+		kv-set q:a x
+		kv-queue work --tries 1 q: sh -c "echo >held; exec sleep 600" &
+		timeout 60 cat held
+		kill -KILL $!
+		kv-queue wait -w 60 q:
+		kv-get dead:q:a
+		kv-set q:b x
+		kv-cluster down n1
+		kv-queue work -d "$KV_CLUSTER" -t 60 --tries 1 q: true &
+		kv-cluster up n1
+		wait $!' 3>&-
+}
+
+@test "a death in a nested queue does not fail the outer queue's worker" {
+	kv-set q:a x
+	kv-queue add q:inner: x
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kill_in_job --tries 1 q:inner:
+	eventually has_died dead:q:inner:
+	notify_fifo go
+	ended 0 "$worker"
+	assert_equal "$(cat err)" ''
+}
