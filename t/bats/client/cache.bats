@@ -134,3 +134,9 @@ is_new() { [ "$(kv-cache short echo new)" = new ]; }
 	assert_output older
 	assert_equal "$(kv-get k)" newer
 }
+
+@test "a key may have the greatest length" {
+	key=$(printf %065536d 0)
+	assert_equal "$(kv-cache "$key" echo filled)" filled
+	assert_equal "$(kv-cache "$key" false)" filled
+}

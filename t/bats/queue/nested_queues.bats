@@ -137,6 +137,19 @@ jobs_stay_apart() {
 	[ ! -e red ]
 }
 
+@test "a service mentions nested jobs only once, even if the server restarts" {
+	load ../support/waits
+	start_server
+	kv-queue add print:colour: red
+	kv-queue work -w -t 60 print: true 2>err 3>&- &
+	servers+=("$!")
+	eventually has_waiters 1
+	kill_server
+	start_server
+	eventually has_waiters 1
+	assert_equal "$(grep -c -- --nested err)" 1
+}
+
 @test "a worker waits for a delayed job that lies behind nested ones" {
 	export KV_DIR=s
 	seq 500 | kv-queue add --lines q:a:
