@@ -588,3 +588,67 @@ add_at_once() {
 	run -0 kv-queue work -w 0.01 -E 0 --tries 2 q: true
 	assert_output ''
 }
+
+# kill_in_job ARGUMENT... - starts a worker, and kills it when it runs a job.
+kill_in_job() {
+	kv-queue work "$@" sh -c 'echo >held; exec sleep 600' 3>&- &
+	servers+=("$!")
+	await_fifo held
+	kill -KILL "${servers[-1]}"
+}
+
+@test "a worker with --tries waits for a server, whose dead letters are not new" {
+	unset KV_DIR
+	start_server
+	kv-set q:a x
+	kill_in_job --tries 1 q:
+	eventually exists dead:q:a
+	kv-set q:b next
+	stop_server
+	run -69 kv-queue work -t 0.1 --tries 1 q: cat
+	worker -t 60 --tries 1 q: cat
+	start_server
+	ended 0 "$worker"
+	assert_equal "$(cat out err)" next
+}
+
+has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
+
+@test "the death of a worker on the dead letters does not fail the queue's worker" {
+	printf '%s\tx\n' q:a dead:q:old | kv-set --bulk
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kill_in_job dead:q:
+	eventually has_died dead:q:
+	notify_fifo go
+	ended 0 "$worker"
+	assert_equal "$(cat err)" ''
+}
+
+@test "a worker waits for the cluster of a directory, whose dead letters are not new" {
+	unset KV_DIR
+	run -0 kv-cluster run --nodes 1 -- sh -ec '
+		kv-set q:a x
+		kv-queue work --tries 1 q: sh -c "echo >held; exec sleep 600" &
+		timeout 60 cat held
+		kill -KILL $!
+		kv-queue wait -w 60 q:
+		kv-get dead:q:a
+		kv-set q:b x
+		kv-cluster down n1
+		kv-queue work -d "$KV_CLUSTER" -t 60 --tries 1 q: true &
+		kv-cluster up n1
+		wait $!' 3>&-
+}
+
+@test "a death in a nested queue does not fail the outer queue's worker" {
+	kv-set q:a x
+	kv-queue add q:inner: x
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kill_in_job --tries 1 q:inner:
+	eventually has_died dead:q:inner:
+	notify_fifo go
+	ended 0 "$worker"
+	assert_equal "$(cat err)" ''
+}
