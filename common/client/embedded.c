@@ -124,7 +124,7 @@ static void read_ahead(struct embedded *e, struct request req,
 	size_t size;
 
 	if (!req.reads_ahead || !e->read_only || req.range.keys_only ||
-	    reply->code != 0 || reply->cursor.len == 0 ||
+	    req.wants_sizes || reply->code != 0 || reply->cursor.len == 0 ||
 	    reply_size(reply) > 2 * (size_t)PAGE_BYTES ||
 	    thread_processors() == 1)
 		return;

@@ -115,7 +115,8 @@ static void do_item(struct txn *t, struct item *item)
 		txn_read_item(txn_of(t), t->cursor.key, demand_scan_here(s),
 			      item);
 	item->key = txn_copy(t, item->key);
-	if (item->value.len != 0 && item->value.len <= COPIED_MAX)
+	if (item->value.len != 0 && item->value.len <= COPIED_MAX &&
+	    !txn_of(t)->wants_sizes)
 		item->value = txn_copy(t, item->value);
 }
 

@@ -205,6 +205,7 @@ static void execute(struct store *s, const struct request *req,
 	x.s = s;
 	x.reply = reply;
 	x.stream = req->source.stream;
+	x.wants_sizes = req->wants_sizes;
 	x.backlog_ms = 0;
 	x.met = NULL;
 	x.pinned = NULL;

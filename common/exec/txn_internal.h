@@ -32,6 +32,7 @@ struct store_txn {
 	struct snapshot *pinned;
 	bool stops_at_miss;  /* a lookup has paused it */
 	bool scans;	     /* it fetches large parts of segments */
+	bool wants_sizes;    /* its scan only measures the values */
 	location first_cold; /* the item that paused it */
 	/* The request, if it may be detached: see long_txn.h. */
 	const struct request *detachable;
