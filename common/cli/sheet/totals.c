@@ -92,8 +92,8 @@ static enum totals_verdict judge_row(const struct totals *t,
 					ROUNDING);
 		numbers += fabs(value[0]) + fabs(value[1]) > 0;
 		sums += fits;
-		large += fits &&
-			 fmax(fabs(value[0]), fabs(value[1])) > CHANCE_MAX;
+		large += fits && (fabs(value[0]) > CHANCE_MAX ||
+				  fabs(value[1]) > CHANCE_MAX);
 	}
 	if (sums == 0 || (sums < numbers && large == 0))
 		return TOTALS_NO;
