@@ -160,7 +160,11 @@ like_flock() {
 @test "--drain INT lets the only job finish after ^C" {
 	printf 'q:%s\t1\n' a b | kv-set --bulk
 	mkfifo go
-	run -0 env --default-signal "$tests/terminal" 24 80 ready $'\3' sh -c 'trap "echo >go" INT
+	# Only a worker that has seen the signal starts no other job.
+	run -0 env --default-signal "$tests/terminal" 24 80 ready $'\3' sh -c '
+		await() { until grep -q "$1" /proc/$!/status; do :; done; }
+		finish() { await "^ShdPnd:.0*$"; await "^State:.S"; echo >go; }
+		trap finish INT
 		env --default-signal kv-queue work --drain INT q: sh -c "echo ready ready; cat go" &
 		wait; wait $!' 3>&-
 	assert_equal "$(kv-get -k -p q:)" q:b

@@ -183,14 +183,18 @@ $late delayed 0 0 null false"
 	grep -F '"key64":"am9iOv8="' list
 }
 
+# Only a worker that has seen the signal starts no other job.
+drain() {
+	kill "-$1" "$worker"
+	eventually grep -q '^ShdPnd:[[:space:]]*0*$' "/proc/$worker/status"
+	eventually grep -q '^State:.S' "/proc/$worker/status"
+}
+
 @test "-P runs so many jobs at once, and a drain lets them finish" {
 	start_server
 	start_gated -P 3
 	eventually running 3
-	kill -URG "$worker"
-	# Only a worker that has seen the signal starts no other job.
-	eventually grep -q '^ShdPnd:[[:space:]]*0*$' "/proc/$worker/status"
-	eventually grep -q '^State:.S' "/proc/$worker/status"
+	drain URG
 	for i in 1 2 3; do
 		notify_fifo go$i
 	done
@@ -202,7 +206,7 @@ $late delayed 0 0 null false"
 	start_server
 	start_gated --drain TERM
 	eventually running 1
-	kill -TERM "$worker"
+	drain TERM
 	notify_fifo go1
 	ended 0 "$worker"
 	run -0 kv-get --count --prefix job:
