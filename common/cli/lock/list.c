@@ -355,7 +355,7 @@ bool lock_job_has_died(const struct item *job)
 	if (slice_eq(next_column(&rest), slice_str("deleted")))
 		return false;
 	(void)next_column(&rest);
-	/* Failures are counted anew, so these are of the dead letter itself. */
+	/* The move resets the count: any failure is a later one. */
 	if (!slice_eq(next_column(&rest), slice_str("0")))
 		return false;
 	return slice_eq(next_column(&rest), slice_str("died"));
