@@ -6,8 +6,7 @@
 setup() {
 	load ../support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
-	command -v faketime >/dev/null || skip 'faketime is not installed'
+	need_faketime
 }
 
 keeps_history() {
@@ -15,8 +14,8 @@ keeps_history() {
 	kv-backup archive
 	kv-set k second
 	export FAKETIME_DONT_FAKE_MONOTONIC=1
-	faketime -f +365d kv-backup --base --keep 7d archive
-	faketime -f +400d kv-backup --prune --keep 7d archive
+	with_clock +365d kv-backup --base --keep 7d archive
+	with_clock +400d kv-backup --prune --keep 7d archive
 	[ "$(kv-backup --log k archive | cut -f 4 | grep . | xargs)" = 'first second' ]
 }
 
@@ -39,7 +38,7 @@ is_after() {
 
 	kv-set -d s k old
 	kv-backup -d s archive
-	FAKETIME_DONT_FAKE_MONOTONIC=1 faketime -f +365d kv-backup -d s archive
+	FAKETIME_DONT_FAKE_MONOTONIC=1 with_clock +365d kv-backup -d s archive
 	kv-set -d s k wanted
 	moment=$((EPOCHSECONDS + 3))
 	eventually is_after $moment

@@ -111,22 +111,20 @@ check_values() {
 }
 
 @test "a disk that is full of expired keys takes the next write" {
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
-	command -v faketime >/dev/null || skip 'faketime is not installed'
+	need_faketime
 	small_disk 8m disk
 	head -c 20000 /dev/urandom >value
 	fill a -d disk/s --ttl 1h
 	[ $set -gt 150 ]
 	rm -f disk/s/survey.* # as after 0.6.0
-	faketime -f +2h kv-set -d disk/s first - <value
+	with_clock +2h kv-set -d disk/s first - <value
 	fill b -d disk/s
 	[ $set -gt 150 ]
 	kv-get -d disk/s first | cmp - value
 }
 
 @test "so does one that has no space for the tombstones that a watcher needs" {
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
-	command -v faketime >/dev/null || skip 'faketime is not installed'
+	need_faketime
 	export KV_DIR=disk/s
 	small_disk 16m disk
 	kv-set --ttl 1h ban:first x
@@ -134,10 +132,10 @@ check_values() {
 	run -74 kv-set --bulk --chunk 500 --ttl 1h < <(seq -f $'ban:%0500g\tx' 99999)
 	run ! dd if=/dev/zero of=disk/other bs=64k
 	head -c 20000 /dev/urandom >value
-	faketime -f +2h kv-set new - <value
+	with_clock +2h kv-set new - <value
 	(($(du -sk disk/s | cut -f 1) < 6000))
-	assert_equal "$(faketime -f +2h kv-get --count)" 1
-	faketime -f +2h kv-watch --once --state seen ban: | cut -f 2 >events
+	assert_equal "$(with_clock +2h kv-get --count)" 1
+	with_clock +2h kv-watch --once --state seen ban: | cut -f 2 >events
 	grep -x reset events
 }
 
@@ -169,9 +167,8 @@ write_after_deletes() {
 }
 
 @test "it does so even if each step takes longer than the delay after a failure" {
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
-	command -v faketime >/dev/null || skip 'faketime is not installed'
-	write_after_deletes faketime -f '+0 x3000'
+	need_faketime
+	write_after_deletes with_clock '+0 x3000'
 }
 
 @test "a prefix of many keys is deleted on a full disk, and its space returns" {

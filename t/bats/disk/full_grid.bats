@@ -12,11 +12,6 @@ setup() {
 		skip 'cannot mount a disk in a namespace'
 }
 
-need_faketime() {
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
-	command -v faketime >/dev/null || skip 'faketime is not installed'
-}
-
 cell() {
 	echo "cell $*"
 	unshare -rm "$tests/fill-delete-write" "$@" 3>&-

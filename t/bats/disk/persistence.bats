@@ -193,13 +193,13 @@ failing_disk() {
 
 # bats test_tags=full
 @test "without a server an expired key stays gone when the clock steps back" {
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
+	need_faketime
 	kv-set -d clock --ttl 3600 session secret
 	kv-set -d clock --ttl 7200 listed secret
-	run -1 faketime -f +5000 kv-get -d clock session
+	run -1 with_clock +5000 kv-get -d clock session
 	run -1 kv-get -d clock session
 	run -0 kv-get -d clock listed
-	run -1 faketime -f +9000 kv-get -d clock --prefix l
+	run -1 with_clock +9000 kv-get -d clock --prefix l
 	kv-set -d clock --ttl 1800 new v
 	run -0 kv-get -d clock --keys --prefix ''
 	assert_output new
@@ -286,8 +286,8 @@ churn() {
 
 # bats test_tags=full
 @test "two copies are also refused if the clock once was far ahead" {
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
-	faketime -f +2d kv-set -d early x 1
+	need_faketime
+	with_clock +2d kv-set -d early x 1
 	churn early 2
 	cp -a early fork
 	churn fork 30

@@ -44,10 +44,10 @@ damaged_store() {
 
 # bats test_tags=full
 @test "a key that was reported as expired is not salvaged" {
-	sanitized && skip 'faketime and a sanitizer both want to be loaded first'
+	need_faketime
 	kv-set -d s --ttl 1000 x secret
 	kv-set -d s y 1
-	run -1 faketime -f +2000 kv-get -d s x
+	run -1 with_clock +2000 kv-get -d s x
 	run -0 kv-serve --salvage -d s --to new
 	run -1 kv-get -d new x
 }

@@ -246,6 +246,19 @@ sanitized() {
 	grep -q -e __asan_init -e __tsan_init "$(command -v kv-serve)"
 }
 
+need_faketime() {
+	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
+	compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null ||
+		skip 'libfaketime is not installed'
+}
+
+# with_clock FAKETIME PROGRAM... - as "faketime -f", which fails if a killed
+# process with the same pid has left its semaphore in /dev/shm.
+with_clock() {
+	# shellcheck disable=SC2016 # the loader expands it
+	env LD_PRELOAD='/usr/$LIB/faketime/libfaketime.so.1' FAKETIME="$1" "${@:2}"
+}
+
 need_lua() {
 	[ "${KV_TEST_LUA:-}" != none ] || skip 'built without Lua'
 }

@@ -20,16 +20,11 @@ poll() {
 
 # at SECONDS COMMAND... - runs it that much later.
 at() {
-	FAKETIME_DONT_FAKE_MONOTONIC=1 faketime -f "+$1" "${@:2}"
+	FAKETIME_DONT_FAKE_MONOTONIC=1 with_clock "+$1" "${@:2}"
 }
 
 later_poll() {
 	at "$1" kv-watch ban: --once --state seen | cut -f 2,3
-}
-
-need_faketime() {
-	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
-	command -v faketime >/dev/null || skip 'faketime is not installed'
 }
 
 has_only_orders() {
