@@ -18,6 +18,7 @@
 #define KEY_OVERHEAD 32u
 
 #define DAY 86400
+#define CLOCK_SHAPE "00:00:00.000000000"
 
 /* The one-byte keys that begin each type. */
 static const char types[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11};
@@ -164,6 +165,15 @@ static void add_versions(struct condition *c, struct key_spans *own,
 	}
 }
 
+/* Beside "3.50", the string "3.5" may be a version, but the number is none. */
+static void add_string(struct condition *c, struct slice key)
+{
+	struct suspect *s = &c->suspects[c->nsuspects - 1];
+
+	add(&s->own, only(c, key));
+	s->own_is_string = true;
+}
+
 /* Numbers like 3.05 show that 3.10 and 3.9 are amounts. They must have the same
  * whole part: 22.04 is a version, and says nothing about 8.10. */
 static void acquit_amounts(struct condition *c)
@@ -210,7 +220,7 @@ static void make_number_equality(struct condition *c, const struct meanings *m)
 				c, own,
 				slice_of(c->operand.data, c->operand.len - 1));
 		else
-			add(own, only(c, value));
+			add_string(c, value);
 		acquit_amounts(c);
 	} else {
 		add(suspect(c, SUSPECT_NOTATION,
@@ -226,6 +236,23 @@ static void suspect_year(struct condition *c, struct key_span year)
 
 	add(own, types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE));
 	add(own, types_from(SCALAR_FIGURE, SCALAR_FIGURE));
+}
+
+/* From 09:30 to 09:30:00.000000000. One like 45:00 has minutes and seconds. */
+static bool is_clock(struct slice text)
+{
+	const struct slice shape = slice_str(CLOCK_SHAPE);
+
+	return text.len >= strlen("00:00") && text.len <= shape.len &&
+	       notation_has_shape_of(text, slice_of(shape.data, text.len)) &&
+	       slice_cmp(text, slice_str("24:01")) < 0;
+}
+
+/* The times of day in the operand's minute. */
+static void add_minute(struct condition *c, struct slice key)
+{
+	key.len = 1 + strlen("00:00");
+	add(&c->undecided, (struct key_span){key, extend(c, key, ";", 1)});
 }
 
 /* The spans are added in their order. */
@@ -272,6 +299,8 @@ static void make_equality(struct condition *c, const struct meanings *m)
 		    types_from(SCALAR_FIGURE, SCALAR_STRING));
 	else if (c->is_time && m->number.from.len != 0)
 		suspect_year(c, m->time);
+	if (is_clock(c->operand))
+		add_minute(c, m->string);
 }
 
 /* All other values but the empty string. */
@@ -460,17 +489,15 @@ static enum truth truth_of(enum where_op op, int order)
 	return holds ? TRUTH_YES : TRUTH_NO;
 }
 
-/* Whether the text is a time of day with seconds, and the bound one with fewer
- * digits. A bound like 45:00 has minutes and seconds instead. */
+/* Whether the text is a time with seconds, which may exceed a day, and the
+ * bound a time of day with fewer digits. */
 static bool is_finer_clock(struct slice text, struct slice bound)
 {
-	const struct slice shape = slice_str("00:00:00.000000000");
+	const struct slice shape = slice_str(CLOCK_SHAPE);
 
 	return text.len >= strlen("00:00:00") && text.len <= shape.len &&
-	       bound.len >= strlen("00:00") && bound.len < text.len &&
-	       notation_has_shape_of(text, slice_of(shape.data, text.len)) &&
-	       notation_has_shape_of(bound, slice_of(shape.data, bound.len)) &&
-	       slice_cmp(bound, slice_str("24:01")) < 0;
+	       bound.len < text.len && is_clock(bound) &&
+	       notation_has_shape_of(text, slice_of(shape.data, text.len));
 }
 
 /* The digits that the bound lacks are zeros, as in a time with a date. */
@@ -512,13 +539,13 @@ static enum truth decide(const struct condition *c, struct slice key,
 		text = slice_from(key, 1);
 	else if (text.len == 0)
 		text = is_string ? slice_of(json.data + 1, json.len - 2) : json;
-	if (c->op >= WHERE_LT && !c->is_quoted) {
-		if (c->time.length >= DAY && read_day(text, &t))
-			return test_period(c, t);
-		if (is_finer_clock(text, c->operand))
-			return truth_of(c->op,
-					compare_clocks(text, c->operand));
-	}
+	if (c->op >= WHERE_LT && !c->is_quoted && c->time.length >= DAY &&
+	    read_day(text, &t))
+		return test_period(c, t);
+	if (!c->is_quoted && is_finer_clock(text, c->operand))
+		return truth_of(c->op, compare_clocks(text, c->operand));
+	if (c->op < WHERE_LT && is_finer_clock(c->operand, text))
+		return truth_of(c->op, compare_clocks(c->operand, text));
 	if (c->op < WHERE_LT)
 		is_certain = slice_eq(text, c->operand) ||
 			     !((c->is_time && notation_is_date(text)) ||
@@ -565,12 +592,13 @@ static enum truth test_pattern(const struct condition *c, struct slice json,
 	return matches == (c->op == WHERE_LIKE) ? TRUTH_YES : TRUTH_NO;
 }
 
-static void note_notation(struct condition *c, struct slice key)
+static void note_notation(struct condition *c, struct slice key, bool is_string)
 {
 	for (size_t i = 0; i < c->nsuspects; i++) {
 		struct suspect *s = &c->suspects[i];
 
-		s->has_own = s->has_own || spans_have(&s->own, key);
+		s->has_own = s->has_own || ((is_string || !s->own_is_string) &&
+					    spans_have(&s->own, key));
 		s->has_other |= span_has(s->other, key);
 		s->is_acquitted |= span_has(s->acquittal, key);
 	}
@@ -597,7 +625,7 @@ static enum truth test_value(struct condition *c, struct slice json,
 		return TRUTH_NO;
 	key = buf_slice(room);
 	if (!condition_is_settled(c))
-		note_notation(c, key);
+		note_notation(c, key, *json.data == '"');
 	if (spans_have(&c->undecided, key))
 		return decide(c, key, json);
 	return spans_have(&c->met, key) ? TRUTH_YES : TRUTH_NO;
@@ -731,6 +759,12 @@ static int check_suspect(const struct condition *c, const struct scope *s,
 		r = sees_span(c, s, x->own.list[i], &x->has_own);
 	if (r == 0 && s->scan == NULL && x->has_own && x->acquittal.to.len != 0)
 		r = sees_span(c, s, x->acquittal, &x->is_acquitted);
+	if (r == 0 && s->scan == NULL && x->has_other && x->has_own &&
+	    x->own_is_string && !x->is_acquitted) {
+		r = member_sees_string(s, c->path, x->own.list[0].from);
+		x->has_own = r > 0;
+		r = MIN(r, 0);
+	}
 	if (r != 0 || !x->has_other || x->is_acquitted ||
 	    x->has_own == (x->kind == SUSPECT_NOTATION))
 		return r;

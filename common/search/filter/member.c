@@ -83,6 +83,52 @@ int member_sees_span(const struct scope *s, uint64_t path, struct key_span span)
 	return r;
 }
 
+struct sought_string {
+	struct visibility v;
+	const struct scope *scope;
+	uint64_t path;
+	struct slice key;
+	struct buf room;
+};
+
+static int has_string(void *arg, uint32_t doc)
+{
+	struct sought_string *x = arg;
+	struct json_values *json = x->scope->json;
+	int r;
+
+	if (!is_visible(&x->v, doc))
+		return 0;
+	r = member_json(x->scope, hit_of(x->v.part, doc >> 16, doc & 0xffff));
+	while (r == 0 && json_values_find(json, x->path)) {
+		if (*json->text.data != '"')
+			continue;
+		x->room.len = 0;
+		scalar_of_json(&x->room, json->text);
+		r = buf_failed(&x->room)
+			    ? no_memory()
+			    : slice_eq(buf_slice(&x->room), x->key);
+	}
+	return r;
+}
+
+int member_sees_string(const struct scope *s, uint64_t path, struct slice key)
+{
+	struct sought_string x = {visibility_of(s), s, path, key, {0}};
+	int r = 0;
+
+	for (; x.v.part < s->nparts && r == 0; x.v.part++) {
+		struct doc_set set = {.part = s->parts[x.v.part]};
+
+		doc_set_add_term(&set, value_find(set.part, path, key));
+		r = set.failed ? no_memory()
+			       : doc_set_visit(&set, has_string, &x);
+		doc_set_release(&set);
+	}
+	buf_release(&x.room);
+	return r;
+}
+
 int member_visit_all(const struct scope *s, int (*fn)(void *arg, uint64_t hit),
 		     void *arg)
 {

@@ -70,7 +70,10 @@ static inline bool key_span_is_point(struct key_span span)
 /* These return 1 if a value that the query may see has that, 0 or an error. */
 MUST_CHECK int member_is_seen(const struct scope *s, uint64_t path);
 MUST_CHECK int member_has_scalar(const struct scope *s, uint64_t path);
-/* These two need an index. */
+/* These need an index. It does not tell "3.5" from 3.5, so the first reads the
+ * documents with that key. */
+MUST_CHECK int member_sees_string(const struct scope *s, uint64_t path,
+				  struct slice key);
 MUST_CHECK int member_sees_span(const struct scope *s, uint64_t path,
 				struct key_span span);
 MUST_CHECK int member_sees_field(const struct scope *s, struct slice field);

@@ -220,6 +220,10 @@ check_notations() {
 	texts 3.50 3.5 4
 	refuses 'three decimals' -c -w x=3.5
 	prints 'o:1 o:2' -w 'x>=3.500' -w 'x<=3.500'
+	refuses 'three decimals' -c -w x=3.50
+	kv-set o:2 '{"x":[3.5,"7"]}'
+	prints 'o:1 o:2' -w x=3.50
+	prints 'o:2 o:3' -w x!=3.50
 	texts 8.9 8.10 8.0 8 22.04
 	refuses 'like versions' -c -w 'x>=8.9'
 	texts 09:29:59 09:30:00 09:30:00.250 09:30:15 10:00:00
@@ -229,7 +233,15 @@ check_notations() {
 	prints o:1 -w 'x<09:30'
 	prints 5 -c -w 'x<24:00'
 	refuses 'cannot decide' -c -w 'x<45:00'
+	prints o:2 -w x=09:30
+	prints o:3 -w x=09:30:00.25
+	prints o:4 -w x=09:30:15.000
+	prints 'o:1 o:3 o:4 o:5' -w x!=09:30
+	run -1 kv-search -p o: -w 'x="09:30"'
 	texts 09:30 58:10
+	prints o:1 -w x=09:30:00
+	prints o:1 -w x=09:30
+	prints 'o:1 o:2' -w x!=09:30:01
 	refuses 'cannot decide' -c -w 'x<01:00:00'
 	texts 1984 Emma
 	run -1 kv-search -p o: -w 'x=""'
