@@ -320,6 +320,7 @@ int job_move(struct txn *t, struct slice name, const struct job_state *s,
 		.version = t->version,
 		.last = s->last,
 		.status = s->status,
+		.dead = slice_of(name.data, s->last == JOB_DIED ? name.len : 0),
 		.result = s->result,
 	};
 	int r = t->failed != 0 ? t->failed : name_dead(t, name, s, &dead.key);

@@ -29,7 +29,7 @@ struct job_state {
 	/* From the last take, whose rights were checked: */
 	uint32_t tries;	    /* 0: no limit */
 	uint32_t queue_len; /* of the prefix that `dead` replaces */
-	struct slice dead;
+	struct slice dead;  /* without `tries`, see job_move() */
 	/* The key of its result, which a dead letter keeps; or empty. */
 	struct slice result;
 };
@@ -75,8 +75,9 @@ static inline bool job_is_spent(const struct job_state *s)
 }
 
 /* Moves the job below its dead-letter prefix, where its state has only the last
- * failure and the result's key. No key is overwritten: *moved is the new one.
- */
+ * failure and the result's key. If the worker died, `dead` is the job's old
+ * key, because queues may share a prefix. No key is overwritten: *moved is the
+ * new one. */
 int job_move(struct txn *t, struct slice name, const struct job_state *s,
 	     const struct item *job, struct slice *moved);
 
@@ -106,8 +107,8 @@ int job_check_idle(struct txn *t, struct slice name, bool is_prefix);
 /* The most names in one reply. */
 #define JOB_LIST_PAGE 1000u
 
-/* OP_LOCKS with JOB_LIST, JOB_NAMES or JOB_RESULTS. kv-protocol(7) describes
- * the values. */
+/* OP_LOCKS with JOB_LIST, JOB_NAMES, JOB_RESULTS or JOB_DEATHS. kv-protocol(7)
+ * describes the values. */
 int job_list(struct txn *t, const struct request *req, struct reply *reply);
 
 #endif

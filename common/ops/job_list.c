@@ -26,15 +26,19 @@ struct names {
 	size_t n, end, skip;
 };
 
+static bool may_see(const struct rights *rights, struct slice name)
+{
+	return rights == NULL || rights_allow(rights, RIGHT_WRITE, name) ||
+	       rights_allow(rights, RIGHT_READ, name);
+}
+
 static bool add_name(void *arg, struct slice key)
 {
 	struct names *names = arg;
-	const struct rights *rights = names->rights;
 	struct slice name =
 		slice_of(key.data + names->skip, key.len - names->skip);
 
-	if (rights == NULL || rights_allow(rights, RIGHT_WRITE, name) ||
-	    rights_allow(rights, RIGHT_READ, name))
+	if (may_see(names->rights, name))
 		names->list[names->n++] = txn_copy(names->t, name);
 	return names->t->failed == 0 && names->n < names->end;
 }
@@ -136,14 +140,23 @@ static size_t examine(struct txn *t, struct slice name, struct item *item)
 	return job.value.len;
 }
 
-/* Damaged state names no result. */
-static struct slice result_key(struct txn *t, struct slice name)
+/* For JOB_RESULTS and JOB_DEATHS. Damaged state names no key. */
+static void add_related_key(struct txn *t, const struct request *req,
+			    struct item *item)
 {
 	struct job_state s;
 
-	if (!job_state_read(t, name, &s) && t->failed == KV_EDAMAGED)
+	if (!job_state_read(t, item->key, &s) && t->failed == KV_EDAMAGED)
 		t->failed = 0;
-	return s.result.len != 0 ? s.result : slice_str("");
+	item->value = slice_str("");
+	if (req->job.action == JOB_RESULTS) {
+		if (s.result.len != 0)
+			item->value = s.result;
+	} else if (s.attempts == 0 && s.dead.len != 0 &&
+		   may_see(req->rights, s.dead)) {
+		item->value = s.dead;
+		item->version = floor_token(t, s.version);
+	}
 }
 
 static int by_name(const void *a, const void *b)
@@ -184,10 +197,10 @@ int job_list(struct txn *t, const struct request *req, struct reply *reply)
 		if (n != 0 && slice_eq(items[n - 1].key, names.list[i]))
 			continue;
 		items[n] = (struct item){.key = names.list[i], .found = true};
-		if (full)
+		if (full) {
 			read += examine(t, names.list[i], &items[n]);
-		if (req->job.action == JOB_RESULTS) {
-			items[n].value = result_key(t, names.list[i]);
+		} else if (req->job.action != JOB_NAMES) {
+			add_related_key(t, req, &items[n]);
 			read += items[n].value.len;
 		}
 		n++;

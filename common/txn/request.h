@@ -277,13 +277,14 @@ enum job_end {
 	JOB_DIED,     /* its worker died, or its lease expired */
 };
 
-/* Variants of the lock operations. The protocol has JOB_LIST, JOB_RESULTS and
- * JOB_END_HOLD. */
+/* Variants of the lock operations. The protocol has JOB_LIST, JOB_RESULTS,
+ * JOB_DEATHS and JOB_END_HOLD. */
 enum job_action {
 	JOB_PLAIN,
 	JOB_LIST,    /* OP_LOCKS: locks and jobs, with their states */
 	JOB_NAMES,   /* OP_LOCKS: the names of the jobs that have state */
 	JOB_RESULTS, /* OP_LOCKS: those, each with the key of its result */
+	JOB_DEATHS,  /* OP_LOCKS: those, and which job's worker died */
 	JOB_PEEK,    /* OP_TAKE: pass locked jobs, and take none */
 	JOB_PURGE,   /* OP_UNLOCK: only delete the job's state if it is stale */
 	JOB_END_HOLD, /* OP_UNLOCK: only if the lock is a hold */

@@ -336,7 +336,6 @@ static int run_queue(struct holder *h)
 		status = run(h);
 		status = status != 0 ? status : each_status(each);
 	}
-	deaths_release(&deaths);
 	return status;
 }
 

@@ -348,25 +348,13 @@ static int print_jobs(void *arg, const struct item *items, size_t n)
 	return out_step(l->out);
 }
 
-bool lock_job_has_died(const struct item *job)
-{
-	struct slice rest = job->value;
-
-	if (slice_eq(next_column(&rest), slice_str("deleted")))
-		return false;
-	(void)next_column(&rest);
-	/* The move resets the count: any failure is a later one. */
-	if (!slice_eq(next_column(&rest), slice_str("0")))
-		return false;
-	return slice_eq(next_column(&rest), slice_str("died"));
-}
-
-int lock_walk_jobs(kv *db, struct slice prefix, job_page_fn *fn, void *arg)
+int lock_walk_jobs(kv *db, enum job_action listing, struct slice prefix,
+		   job_page_fn *fn, void *arg)
 {
 	struct request req = {
 		.op = OP_LOCKS,
 		.range.prefix = prefix,
-		.job.action = JOB_LIST,
+		.job.action = listing,
 	};
 	struct arena memory = {0};
 	struct reply reply, page;
@@ -396,7 +384,7 @@ int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, uint64_t issued,
 		   struct out *out)
 {
 	struct job_listing l = {db, out, flags, prefix, KV_ENOTFOUND, issued};
-	int r = lock_walk_jobs(db, prefix, print_jobs, &l);
+	int r = lock_walk_jobs(db, JOB_LIST, prefix, print_jobs, &l);
 
 	return r != 0 ? r : l.result;
 }

@@ -2,8 +2,8 @@
  * missed.c - jobs that the replies to a worker do not mention.
  *
  * The server gives up on a job when the worker of its last attempt dies, and
- * notifies nobody. So the other workers compare the dead letters with those
- * that were there when they started.
+ * notifies nobody. So the other workers look for dead letters that came from
+ * their queue in this way, and are newer than all that they saw at the start.
  *
  * A queue that has only the jobs of nested queues is reported as empty.
  */
@@ -17,54 +17,33 @@
 #include "txn/range.h"
 #include "types/part.h"
 
-#include <stdlib.h>
-
 /* Dead letters that may be listed for each ms of work, to take a tenth of it.
  */
 #define LISTED_PER_MS 20u
 #define SCAN_PAGE 256u
 
-/* ---- the jobs of dead workers ---- */
-
-static int by_key(const void *a, const void *b)
+static bool has_job(const struct client_queue *q, struct slice key)
 {
-	return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+	return q->nested || name_has_job(q->prefix, key, q->issued);
 }
 
-static bool has_died(const struct deaths *d, const struct item *job)
-{
-	const struct client_queue *q = d->queue;
+/* ---- the jobs of dead workers ---- */
 
-	return !job->damaged && lock_job_has_died(job) &&
-	       (q->nested || name_has_job(q->dead, job->key, q->issued));
+static bool is_new(const struct deaths *d, const struct item *letter)
+{
+	return letter->version > d->earlier &&
+	       slice_has_prefix(letter->value, d->queue->prefix) &&
+	       has_job(d->queue, letter->value);
 }
 
 static int remember(void *arg, const struct item *jobs, size_t n)
 {
 	struct deaths *d = arg;
 
-	for (const struct item *job = jobs; job < jobs + n; job++) {
-		struct slice key;
-		char *copy;
-
-		if (!has_died(d, job))
-			continue;
-		copy = arena_alloc(&d->memory, 1, job->key.len);
-		if (copy == NULL)
-			return err_no_memory("the dead letters");
-		key = slice_of(memcpy(copy, job->key.data, job->key.len),
-			       job->key.len);
-		buf_append(&d->earlier, &key, sizeof(key));
-	}
-	return buf_failed(&d->earlier) ? err_no_memory("the dead letters") : 0;
-}
-
-static bool is_new(const struct deaths *d, const struct item *job)
-{
-	return has_died(d, job) && (d->earlier.len == 0 ||
-				    bsearch(&job->key, d->earlier.data,
-					    d->earlier.len / sizeof(job->key),
-					    sizeof(job->key), by_key) == NULL);
+	for (size_t i = 0; i < n; i++)
+		if (is_new(d, &jobs[i]))
+			d->earlier = jobs[i].version;
+	return 0;
 }
 
 static int compare(void *arg, const struct item *jobs, size_t n)
@@ -91,6 +70,7 @@ static int announce(void *arg, const struct item *jobs, size_t n)
 	return compare(arg, jobs, n);
 }
 
+/* A server that does not know the request has recorded no deaths. */
 static int list_dead(struct deaths *d, const struct kv_options *where,
 		     job_page_fn *fn)
 {
@@ -98,9 +78,9 @@ static int list_dead(struct deaths *d, const struct kv_options *where,
 	int r = kv_open(&db, where);
 
 	if (r == 0)
-		r = lock_walk_jobs(db, d->queue->dead, fn, d);
+		r = lock_walk_jobs(db, JOB_DEATHS, d->queue->dead, fn, d);
 	kv_close(db);
-	return r;
+	return r == KV_EDATA ? 0 : r;
 }
 
 /* It reads the files, because a server that starts finds the dead workers.
@@ -117,10 +97,8 @@ int deaths_begin(struct deaths *d, const struct each *each)
 	files.read_only = true;
 	if (open_named_dir(&files) != NULL)
 		r = list_dead(d, &files, remember);
-	if (client_is_transient(r)) {
-		buf_clear(&d->earlier);
+	if (client_is_transient(r))
 		r = list_dead(d, each->where, remember);
-	}
 	return client_is_transient(r) ? KV_EUNREACHABLE : 0;
 }
 
@@ -132,7 +110,7 @@ bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)
 		return false;
 	d->listed = 0;
 	client_set_timeout(db, (unsigned)timeout_ms);
-	(void)lock_walk_jobs(db, d->queue->dead, compare, d);
+	(void)lock_walk_jobs(db, JOB_DEATHS, d->queue->dead, compare, d);
 	client_set_timeout(db, usual_ms);
 	d->next_ms = lock_clock_ms() + (d->listed / LISTED_PER_MS);
 	return d->found;
@@ -143,18 +121,7 @@ int deaths_report(struct deaths *d, const struct kv_options *where)
 	return d->queue->dead.len != 0 ? list_dead(d, where, announce) : 0;
 }
 
-void deaths_release(struct deaths *d)
-{
-	buf_release(&d->earlier);
-	arena_release(&d->memory);
-}
-
 /* ---- the keys of other queues ---- */
-
-static bool has_job(const struct client_queue *q, struct slice key)
-{
-	return q->nested || name_has_job(q->prefix, key, q->issued);
-}
 
 int queue_find_key(kv *db, const struct client_queue *q, bool is_job,
 		   struct buf *key)

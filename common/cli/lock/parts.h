@@ -5,13 +5,13 @@
 #ifndef CLI_LOCK_PARTS_H
 #define CLI_LOCK_PARTS_H
 
-#include "base/arena.h"
 #include "base/err.h"
 #include "cli/lock/capture.h"
 #include "cli/progress.h"
 #include "cli/reaper.h"
 #include "cli/terminal.h"
 #include "client/lock.h"
+#include "txn/request.h"
 
 #include <signal.h>
 #include <sys/types.h>
@@ -168,9 +168,8 @@ int each_status(const struct each *each);
 /* Dead letters whose last worker died. */
 struct deaths {
 	const struct client_queue *queue;
-	struct buf earlier;  /* struct slice, sorted: their keys at the start */
-	struct arena memory; /* of those keys */
-	bool found;	     /* another one */
+	uint64_t earlier;	  /* the highest version of one at the start */
+	bool found;		  /* a later one */
 	uint64_t listed, next_ms; /* to limit the cost of deaths_found() */
 };
 
@@ -182,7 +181,6 @@ int deaths_begin(struct deaths *d, const struct each *each);
 bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms);
 /* Prints the new ones, and sets d->found. 0 or KV_E... */
 int deaths_report(struct deaths *d, const struct kv_options *where);
-void deaths_release(struct deaths *d);
 
 /* The first string with the queue's prefix that is its job, or that is not.
  * KV_ENOTFOUND, KV_E... */
@@ -235,12 +233,9 @@ int lock_list(kv *db, struct slice prefix, struct buf *out);
 
 /* Calls `fn` for each page of the locks and jobs with that prefix, in key
  * order, until it returns an error. */
-struct item;
 typedef int job_page_fn(void *arg, const struct item *jobs, size_t n);
-int lock_walk_jobs(kv *db, struct slice prefix, job_page_fn *fn, void *arg);
-
-/* Whether such a job became a dead letter by the death of its worker. */
-bool lock_job_has_died(const struct item *job);
+int lock_walk_jobs(kv *db, enum job_action listing, struct slice prefix,
+		   job_page_fn *fn, void *arg);
 
 /* LIST_QUEUE: not the lock of "add --new". */
 enum list_flag { LIST_JSON = 1, LIST_VALUES = 2, LIST_QUEUE = 4 };

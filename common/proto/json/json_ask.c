@@ -239,7 +239,7 @@ static void write_job(struct buf *out, const struct job_options *job)
 		LITERAL(out, ",\"nested\":true");
 	if (job->end == JOB_EXITED)
 		buf_printf(out, ",\"status\":%u", job->status);
-	if (job->end == JOB_DIED)
+	if (job->end == JOB_DIED || job->action == JOB_DEATHS)
 		LITERAL(out, ",\"died\":true");
 	if (job->action == JOB_END_HOLD)
 		LITERAL(out, ",\"hold\":true");

@@ -541,16 +541,19 @@ static int read_ping(struct parse *p)
 
 static int read_locks(struct parse *p)
 {
-	bool jobs = false, results = false;
+	bool jobs = false, results = false, died = false;
 	int code = json_field_bool(&p->f, FIELD_JOBS, &jobs);
 
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_RESULTS, &results);
-	if (code == 0 && jobs && results)
-		code = err_set(KV_EDATA,
-			       "'jobs' and 'results' are mutually exclusive");
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_DIED, &died);
+	if (code == 0 && jobs + results + died > 1)
+		code = err_set(KV_EDATA, "'jobs', 'results' and 'died' are "
+					 "mutually exclusive");
 	p->req->job.action = jobs      ? JOB_LIST
 			     : results ? JOB_RESULTS
+			     : died    ? JOB_DEATHS
 				       : JOB_PLAIN;
 	return code ? code : read_range(p);
 }
@@ -670,7 +673,8 @@ static const struct op_rule {
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_TAKE, 0},
 	{OP("locks"),
 	 PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT) |
-		 FIELD_BIT(FIELD_JOBS) | FIELD_BIT(FIELD_RESULTS) | STALE,
+		 FIELD_BIT(FIELD_JOBS) | FIELD_BIT(FIELD_RESULTS) |
+		 FIELD_BIT(FIELD_DIED) | STALE,
 	 0, read_locks, OP_LOCKS, 0},
 	{OP("floor"), STALE, 0, NULL, OP_FLOOR, 0},
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,

@@ -597,6 +597,60 @@ kill_in_job() {
 	kill -KILL "${servers[-1]}"
 }
 
+@test "a worker's death is reported only in its queue, though others share --dead" {
+	local queue key dead=(--tries 1 --dead failed:)
+
+	for queue in sms: mail:bulk: mail:; do
+		kv-set mail:0 x
+		worker --halt "${dead[@]}" mail: sh -c 'echo >held; read -r _ <go'
+		await_fifo held
+		key=$(kv-queue add $queue x)
+		kill_in_job "${dead[@]}" $queue
+		eventually exists "failed:${key#"$queue"}"
+		notify_fifo go
+		[ $queue != mail: ] || break
+		ended 0 "$worker"
+		assert_equal "$(cat err)" ''
+	done
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'failed:${key#mail:}'"
+}
+
+@test "a dead letter's former key is listed only for a user who may see that key" {
+	local list='{"op":"locks","prefix":"failed:","died":true}'
+
+	unset KV_DIR
+	(umask 077 && head -c 32 /dev/urandom | base64 >token &&
+		echo "worker $(kv-serve --hash-token <token) r:mail: r:failed:" >users)
+	start_server --users users
+	printf '%s\tx\n' mail:1 sms:2 mail:3 | kv-set --bulk
+	kill_in_job --tries 1 --dead failed: mail:
+	kill_in_job --tries 1 --dead failed: sms:
+	eventually exists failed:1
+	eventually exists failed:2
+	run -1 kv-queue work --tries 1 --dead failed: mail: false
+	assert_equal "$(talk "$list" | jq -c '[.items[].value]')" '["mail:1","sms:2",""]'
+	run -0 send_lines "127.0.0.1:$port" "{\"op\":\"auth\",\"token\":\"$(cat token)\"}" "$list"
+	assert_equal "$(jq -c '[.items[].value]' <<<"${lines[1]}")" '["mail:1","",""]'
+	run -0 talk '{"op":"locks","jobs":true,"died":true}'
+	assert_output --partial 'mutually exclusive'
+}
+
+@test "a second death is reported although its dead letter has the key of the first" {
+	kv-set q:b x
+	kill_in_job --tries 1 q:
+	eventually kv-queue list dead:q:
+	kv-set q:a x
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kv-queue retry q:
+	kill_in_job --tries 1 q:
+	eventually exists dead:q:b
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:q:b'"
+}
+
 @test "a worker with --tries waits for a server, whose dead letters are not new" {
 	unset KV_DIR
 	start_server
