@@ -306,9 +306,13 @@ int reader_next(struct reader *r, struct change *out)
 		code = client_check_value(out->value);
 	if (code != 0)
 		return source_fail(s, code, "%s", err_text());
-	if (!s->has_rows)
+	if (s->has_rows)
+		code = source_check_unique(s, out->key);
+	else if (s->has_one_value)
+		code = source_check_value(s, out);
+	else
 		check_duplicate(r, out);
-	else if ((code = source_check_unique(s, out->key)) != 0)
+	if (code != 0)
 		return code;
 	s->records++;
 	return 1;

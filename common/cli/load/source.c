@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -184,9 +185,8 @@ int source_rewind(struct source *s)
 
 /* ---- keys ---- */
 
-int source_has_seen(struct source *s, struct slice key)
+static int has_seen_hash(struct source *s, uint64_t hash)
 {
-	uint64_t hash = XXH3_64bits(key.data, key.len);
 	size_t probe = 0, place, rest = (size_t)(hash >> 33);
 
 	while (hash_index_next(&s->seen, (uint32_t)hash, &probe, &place))
@@ -196,6 +196,11 @@ int source_has_seen(struct source *s, struct slice key)
 		return source_no_memory(s);
 	hash_index_add(&s->seen, (uint32_t)hash, rest);
 	return 0;
+}
+
+int source_has_seen(struct source *s, struct slice key)
+{
+	return has_seen_hash(s, XXH3_64bits(key.data, key.len));
 }
 
 int source_check_unique(struct source *s, struct slice key)
@@ -213,6 +218,15 @@ int source_check_unique(struct source *s, struct slice key)
 		s->options->flattens ? "choose another --delimiter"
 				     : "keep all rows with --key @row, join "
 				       "columns with --key A,B");
+}
+
+int source_check_value(struct source *s, const struct change *c)
+{
+	uint64_t seed = XXH3_64bits(c->key.data, c->key.len);
+	int r = has_seen_hash(
+		s, XXH3_64bits_withSeed(c->value.data, c->value.len, seed));
+
+	return r == 0 ? source_check_unique(s, c->key) : MIN(r, 0);
 }
 
 /* ---- lines ---- */

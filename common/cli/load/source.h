@@ -43,6 +43,7 @@ struct source {
 	bool numbers_rows;	/* keys contain the number of their record */
 	bool has_rows;		/* records are rows, so no key may repeat */
 	bool is_checked;	/* a first pass has found that none does */
+	bool has_one_value;	/* a key may repeat only with the same value */
 	struct hash_index seen; /* the halves of the hashes of keys */
 
 	off_t start;	 /* of the input in its file; negative for a pipe */
@@ -91,6 +92,8 @@ int source_place_key(struct source *s, struct slice *key);
 int source_has_seen(struct source *s, struct slice key);
 /* KV_EDATA for a row with such a key, unless the options force it. */
 int source_check_unique(struct source *s, struct slice key);
+/* The same, but a whole record may repeat. */
+int source_check_value(struct source *s, const struct change *c);
 
 /* Consumes n unread bytes, and counts their lines. */
 void source_skip(struct source *s, size_t n);
