@@ -74,6 +74,21 @@ start_waiter() {
 	assert_equal "$(kv-get -c)" 2
 }
 
+@test "keys with spaces are missing like any others once they are deleted" {
+	keys a 'a ' b c
+	printf '%s\n' 'a ' b >list
+	kv-del --keys-from list
+	run -1 kv-del --keys-from list
+	assert_output ''
+	run -1 kv-del --chunk 1 --keys-from list
+	{ seq -f 'none%g ' 1000; cat list; echo zzz; } >long
+	run -1 kv-del --keys-from long
+	kv-set zzz 1
+	run -65 kv-del --keys-from long
+	printf '%s\n' 'c ' c zzz | kv-del --keys-from -
+	assert_equal "$(kv-get -k -p '')" a
+}
+
 @test "a list may have CRLF, byte order marks, empty lines and duplicates" {
 	keys a b c d
 	printf '\357\273\277a\r\n\r\n\357\273\277b\r\na\r\nnone\r\nc' >list

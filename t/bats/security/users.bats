@@ -55,6 +55,14 @@ start_guarded() {
 	assert_equal "$(kv-get -k -p '')" $'app:old:x\nconfig:x\ndrop:x'
 }
 
+@test "deleting a listed key with spaces needs no right to read" {
+	add_user drop w:drop:
+	start_guarded
+	kv-set 'drop:x ' 1
+	as drop kv-del --keys-from - <<<'drop:x '
+	run -1 kv-get 'drop:x '
+}
+
 @test "only an admin may inject sync failures" {
 	start_guarded
 	as deploy kv-set app:x 1
