@@ -82,11 +82,15 @@ static void add_options(struct options *o, struct job *job)
 	options_add_client(o, &job->where, NULL);
 }
 
-/* It has no prefix, so that takes a listing. */
+/* It has no prefix, so only a listing can leave out the other databases. */
+static bool lists_database_0(const struct job *job)
+{
+	return database_is_0(&job->database) && job->chunk != 0;
+}
+
 static bool empties_database_0(const struct job *job)
 {
-	return database_is_0(&job->database) && job->chunk != 0 &&
-	       job->req.range.prefix.len == 0;
+	return lists_database_0(job) && job->req.range.prefix.len == 0;
 }
 
 static bool is_in_other_database(void *arg, struct slice key)
@@ -261,7 +265,7 @@ static int preview(struct job *job, kv *db, uint64_t *count)
 	p->format = job->null ? RECORD_NUL : RECORD_LINES;
 	p->counts_only = job->count;
 	p->hides_database = job->database.chosen;
-	p->scan_flags = empties_database_0(job) ? SCAN_DATABASE_0 : 0;
+	p->scan_flags = lists_database_0(job) ? SCAN_DATABASE_0 : 0;
 	progress_begin_quietly(&p->progress, -1);
 	r = keys_preview(p, &job->req);
 	*count = p->printed;
@@ -311,6 +315,8 @@ static int run(struct job *job, struct out *out)
 		r = kv_open(&db, &job->where);
 	if (r == 0 && job->fenced)
 		r = client_fence(db);
+	if (r == 0 && !lists_database_0(job))
+		r = database_check_prefix(db, job->req.range.prefix);
 	if (r == 0 && job->file != NULL && !job->null)
 		r = database_reword(&job->database,
 				    keys_check_spaces(db, &job->req));

@@ -71,6 +71,8 @@ static int move(const struct move_command *m, const struct request *req)
 	if (r == 0 && m->fenced)
 		r = client_fence(db);
 	if (r == 0)
+		r = database_check_prefix(db, req->range.prefix);
+	if (r == 0)
 		r = client_ask(db, req, &reply);
 	if (r == 0 && reply.count == 0)
 		r = err_set(KV_ENOTFOUND,

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "cli/options.h"
+#include "client/client.h"
 
 #include <errno.h>
 
@@ -80,6 +81,30 @@ int database_range(struct database *db, struct range *range)
 	if (r == 0 && range->to.len != 0)
 		r = place(db, &range->to);
 	return r != 0 ? r : place(db, &range->prefix);
+}
+
+int database_check_prefix(kv *db, struct slice prefix)
+{
+	const struct slice others = slice_str(DATABASE_PREFIX);
+	const struct request any = {
+		.op = OP_SCAN,
+		.has_range = true,
+		.range = {.prefix = others, .limit = 1, .keys_only = true}};
+	char text[KEY_TEXT_MAX];
+	struct reply reply;
+	int r;
+
+	if (prefix.len == 0 || prefix.len >= others.len ||
+	    !slice_has_prefix(others, prefix))
+		return 0;
+	r = client_ask(db, &any, &reply);
+	if (r != 0 || (reply.nitems == 0 && reply.cursor.len == 0))
+		return r;
+	return err_set(KV_EUSAGE,
+		       "the prefix '%s' also covers the keys of databases 1 to "
+		       "15: give a longer one, or delete it from database 0 "
+		       "with 'kv-del --db 0 --chunk N'",
+		       key_text(prefix, text));
 }
 
 int database_reword(const struct database *db, int code)

@@ -33,6 +33,10 @@ int database_prefix_of(struct database *db, struct slice *prefix);
  * which the caller leaves out. */
 int database_range(struct database *db, struct range *range);
 
+/* For a prefix whose keys are about to be removed. KV_EUSAGE if it is a start
+ * of DATABASE_PREFIX, as "\377" is, and the other databases have keys. */
+int database_check_prefix(kv *db, struct slice prefix);
+
 /* Rewrites err_text() to name the database's keys as the user does. Returns
  * `code`. */
 int database_reword(const struct database *db, int code);

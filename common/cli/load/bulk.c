@@ -8,6 +8,7 @@
 #include "base/input.h"
 #include "base/number.h"
 #include "cli/batch.h"
+#include "cli/database.h"
 #include "cli/load/compare.h"
 #include "cli/load/numbered.h"
 #include "cli/load/replace.h"
@@ -282,6 +283,9 @@ static int open_store(struct load *l)
 
 	if (r == 0 && l->options->fenced)
 		r = client_fence(l->db);
+	if (r == 0 && l->options->replace != NULL)
+		r = database_check_prefix(l->db,
+					  slice_str(l->options->replace));
 	if (r == 0 && l->options->replace != NULL && !l->options->is_literal)
 		r = replace_check_store(l->options->replace, l->db);
 	if (r != 0 || !is_dump(l))

@@ -8,6 +8,7 @@
 #include "cli/load/replay.h"
 
 #include "cli/batch.h"
+#include "cli/database.h"
 #include "cli/load/events.h"
 #include "cli/load/replace.h"
 #include "cli/out.h"
@@ -287,7 +288,8 @@ static int end_commit(struct replay *p)
 		return p->bytes >= GROUP_BYTES ? write_complete(p) : 0;
 	}
 	if (replace != NULL && !p->options->check_only &&
-	    (r = open_store(p)) == 0)
+	    (r = open_store(p)) == 0 &&
+	    (r = database_check_prefix(p->db, slice_str(replace))) == 0)
 		r = replace_check_store(replace, p->db);
 	if (r == 0)
 		r = write_complete(p);

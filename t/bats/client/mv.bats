@@ -120,6 +120,36 @@ check_prefix() {
 	assert_equal "$(kv-get a:1)" zero
 }
 
+@test "a prefix of database 0 removes no key of another database" {
+	for where in in_directory on_server; do
+		$where
+		kv-set $'\377a' zero
+		kv-mv -p $'\377' $'\377\377'
+		kv-backup "$where"
+		kv-watch --once --json none: >stream
+		kv-set --db 3 k three
+		dump >before
+		for prefix in $'\377' $'\377\377' $'\377\377kv:d'; do
+			run -2 kv-mv -p "$prefix" x
+			assert_output --partial 'databases 1 to 15'
+			run -2 kv-del -f -p "$prefix"
+			run -2 kv-del -f --db 0 -p "$prefix"
+			run -2 kv-del -f --chunk 9 -p "$prefix"
+			run -2 kv-set --bulk -p "$prefix" --replace "$prefix" <<<$'1\tv'
+			run -2 kv-set --bulk --replace "$prefix" stream
+			assert_output --partial 'databases 1 to 15'
+			run -2 kv-backup --restore -p "$prefix" "$where"
+			assert_output --partial 'databases 1 to 15'
+		done
+		dump | cmp - before
+		run -0 kv-del --dry-run --db 0 --chunk 9 -p $'\377'
+		assert_output '\377\377a'
+		kv-del -f --db 0 --chunk 9 -p $'\377'
+		assert_equal "$(kv-get -k -p '')" '\377\377kv:db03:k'
+		kv-del --db 3 k
+	done
+}
+
 @test "errors name keys as they are known in their database" {
 	printf '%s\t1\n' a:1 b:1 | kv-set --db 3 --bulk
 	run -1 kv-mv --db 3 c b:1
