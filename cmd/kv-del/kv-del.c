@@ -318,15 +318,15 @@ static int run(struct job *job, struct out *out)
 	if (r == 0 && !lists_database_0(job))
 		r = database_check_prefix(db, job->req.range.prefix);
 	if (r == 0 && job->file != NULL && !job->null)
-		r = database_reword(&job->database,
-				    keys_check_spaces(db, &job->req));
+		r = keys_check_spaces(db, &job->req);
 	if (r == 0)
 		r = job->dry_run ? preview(job, db, &count)
 				 : delete_keys(job, db, &count);
 	if (job->count && (r == 0 || r == KV_ENOTFOUND))
 		buf_printf(&out->buf, "%" PRIu64 "\n", count);
 	kv_close(db);
-	return r == 0 && count == 0 ? KV_ENOTFOUND : r;
+	return r == 0 && count == 0 ? KV_ENOTFOUND
+				    : database_reword(&job->database, r);
 }
 
 int main(int argc, char **argv)

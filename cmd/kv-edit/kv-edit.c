@@ -370,7 +370,7 @@ static int finish(struct job *job, int r)
 static int run(void *arg)
 {
 	struct job *job = arg;
-	int r = edit(job);
+	int r = database_reword(&job->database, edit(job));
 
 	kv_close(job->db);
 	r = finish(job, r);

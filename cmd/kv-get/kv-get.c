@@ -356,7 +356,9 @@ int main(int argc, char **argv)
 		r = options_fail(&o, r);
 	else
 		r = program_end(out,
-				job.waits ? wait_and_run(&job) : run(&job));
+				database_reword(&job.database,
+						job.waits ? wait_and_run(&job)
+							  : run(&job)));
 	arena_release(&job.database.memory);
 	return r;
 }

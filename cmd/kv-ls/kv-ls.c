@@ -126,7 +126,7 @@ int main(int argc, char **argv)
 		return program_fail(r);
 	job.listing.for_people = !job.listing.null && isatty(STDOUT_FILENO);
 	out_init(&out, STDOUT_FILENO, "standard output");
-	r = program_end(&out, list(&job));
+	r = program_end(&out, database_reword(&job.database, list(&job)));
 	arena_release(&job.database.memory);
 	return r;
 }

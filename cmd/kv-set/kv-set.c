@@ -665,6 +665,7 @@ int main(int argc, char **argv)
 		r = set_bulk(&job, &out);
 	else
 		r = set_one(&job, &out);
+	r = database_reword(&job.database, r);
 	release_job(&job);
 	/* Which of the records it was, the status does not tell. */
 	if (mode_of(&job) == BULK && r == KV_ECONDITION)

@@ -97,7 +97,7 @@ int main(int argc, char **argv)
 	job.follow.command = job.command;
 	out_init(&out, STDOUT_FILENO, "standard output");
 	r = follow_changes(&job.where, &job.follow, &out, &status);
-	r = program_end(&out, r);
+	r = program_end(&out, database_reword(&job.database, r));
 	arena_release(&job.database.memory);
 	return status != 0 ? status : r;
 }

@@ -3,6 +3,7 @@
  */
 #include "cli/database.h"
 
+#include "base/cause.h"
 #include "base/err.h"
 #include "cli/options.h"
 #include "client/client.h"
@@ -112,10 +113,16 @@ int database_reword(const struct database *db, int code)
 	char room[DATABASE_PREFIX_BYTES], prefix[KEY_TEXT_MAX];
 	struct slice stored = database_prefix(room, db->number);
 	size_t len = strlen(key_text(stored, prefix));
+	enum cause cause = err_cause();
 	const char *at;
 
-	while (len != 0 && (at = strstr(err_text(), prefix)) != NULL)
+	if (len == 0 || strstr(err_text(), prefix) == NULL)
+		return code;
+	while ((at = strstr(err_text(), prefix)) != NULL)
 		err_set(code, "%.*s%s", (int)(at - err_text()), err_text(),
 			at + len);
-	return code;
+	/* The user may have the right to that name in database 0. */
+	if (code == KV_EPERM)
+		err_set(code, "%s in database %u", err_text(), db->number);
+	return err_because(cause, code);
 }

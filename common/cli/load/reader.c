@@ -11,6 +11,7 @@
 #include "cli/load/guess.h"
 #include "cli/load/redis.h"
 #include "client/client.h"
+#include "txn/database.h"
 #include "types/part.h"
 
 #include <assert.h>
@@ -268,8 +269,12 @@ static void check_duplicate(struct reader *r, const struct change *c)
 		r->duplicates.may_be_more = true;
 	}
 	if (source_has_seen(s, c->key) == 1 && r->duplicates.count++ == 0) {
+		struct slice name = c->key;
+
+		if (s->options->has_database)
+			(void)key_database(c->key, &name);
 		r->duplicates.line = s->line;
-		key_text(c->key, r->duplicates.key);
+		key_text(name, r->duplicates.key);
 	}
 }
 

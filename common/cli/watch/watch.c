@@ -210,7 +210,11 @@ static int on_change(void *arg, const struct reply *change, bool last)
 	}
 	f->is_current |= change->nitems != 0;
 	if (change->change == KV_CHANGE_DAMAGED && change->nitems != 0) {
-		(void)client_damaged(change->items);
+		struct item named = *change->items;
+
+		if (job->hides_database)
+			(void)key_database(named.key, &named.key);
+		(void)client_damaged(&named);
 		program_complain();
 		f->damaged = true;
 	}

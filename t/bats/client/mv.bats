@@ -160,6 +160,13 @@ check_prefix() {
 	assert_output "kv-mv: 'b:1' exists"
 	run -65 kv-del --db 3 --keys-from - <<<$'a:1 \nb:1'
 	assert_output --partial "no key 'a:1 '"
+	kv-set --db 3 word x
+	run -65 kv-set --db 3 --add 1 word
+	assert_output --partial "cannot add to 'word'"
+	run -0 kv-set --db 3 --bulk <<<$'d\t1\nd\t2'
+	assert_output --partial "duplicate key 'd'"
+	run -65 kv-set --db 3 --bulk --json --key id <<<'{"id":1} {"id":1}'
+	assert_output --partial "duplicate key '1'"
 }
 
 @test "a running or delayed job keeps its name" {

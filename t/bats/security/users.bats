@@ -40,6 +40,16 @@ start_guarded() {
 	[ "$(as root kv-get config:x)" = 1 ]
 }
 
+@test "a missing right names the key and its database as the user does" {
+	start_guarded
+	for command in 'kv-set app:x 1' 'kv-get app:x' 'kv-del app:x' 'kv-watch --once app:x' \
+		'kv-edit --set a=1 app:x'; do
+		# shellcheck disable=SC2086 # words
+		run -77 as deploy ${command%% *} --db 3 ${command#* }
+		assert_output --partial " 'app:x' in database 3"
+	done
+}
+
 @test "a rename needs the rights to read and write the old name, and write the new" {
 	add_user drop w:drop: rw:app:
 	start_guarded
