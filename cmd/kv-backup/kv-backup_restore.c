@@ -26,6 +26,7 @@ struct restoration {
 	struct restore_note note, latest;
 	bool exists, has_keys, has_prefix; /* the store */
 	bool is_own, is_heir;
+	bool is_unknown; /* the user may not learn the store's ID */
 	bool has_latest; /* that note exists */
 	bool resumes;
 	bool has_note; /* an archive that cannot be written gets none */
@@ -60,8 +61,11 @@ static int examine_store(struct restoration *x, bool creates)
 		r = find_key(db, slice_str(""), &x->has_keys);
 	if (r == 0)
 		r = find_key(db, x->job->prefix, &x->has_prefix);
-	if (r == 0)
+	if (r == 0) {
 		r = capture_identify(db, &x->note.store);
+		x->is_unknown = r == KV_EPERM;
+		r = x->is_unknown ? 0 : r;
+	}
 	kv_close(db);
 	x->exists = r == 0;
 	if (r == KV_EDAMAGED)
@@ -295,6 +299,23 @@ static int save_present(struct restoration *x)
 	return is_unwritable(r) ? 0 : with_timeline(x, name_undo);
 }
 
+static int refuse_overwrite(const struct restoration *x)
+{
+	const char *which =
+		x->job->prefix.len != 0 ? "those with the prefix" : "them all";
+
+	if (x->is_unknown)
+		return err_set(KV_EPERM,
+			       "permission denied: the store has keys, and "
+			       "backing them up to '%s' first needs the right "
+			       "'admin': --force replaces %s, without a backup",
+			       x->archive.dir, which);
+	return err_set(KV_EDATA,
+		       "the store has keys, and '%s' is not its archive: "
+		       "--force replaces %s, without a backup",
+		       x->archive.dir, which);
+}
+
 /* It changes no key. */
 static int prepare(struct restoration *x)
 {
@@ -304,12 +325,7 @@ static int prepare(struct restoration *x)
 		r = save_present(x);
 	if (r == 0 && !x->is_own && x->has_keys && !x->resumes &&
 	    !x->job->force)
-		return err_set(KV_EDATA,
-			       "the store has keys, and '%s' is not its "
-			       "archive: --force replaces %s, without a backup",
-			       x->archive.dir,
-			       x->job->prefix.len != 0 ? "those with the prefix"
-						       : "them all");
+		return refuse_overwrite(x);
 	if (r == 0)
 		r = with_timeline(x, dump);
 	if (r == 0 && !x->exists)

@@ -73,6 +73,21 @@ start_guarded() {
 	run -1 kv-get 'drop:x '
 }
 
+@test "a restore over keys names the right that it lacks" {
+	add_user writer rw:
+	start_guarded
+	kv-set app:x good
+	as root kv-backup archive
+	kv-set app:x bad
+	run -77 as writer kv-backup --restore archive
+	assert_output --partial "needs the right 'admin'"
+	assert_equal "$(kv-get app:x)" bad
+	as root kv-backup --restore archive
+	kv-set app:x bad
+	as writer kv-backup --restore --force archive
+	assert_equal "$(kv-get app:x)" good
+}
+
 @test "only an admin may inject sync failures" {
 	start_guarded
 	as deploy kv-set app:x 1
