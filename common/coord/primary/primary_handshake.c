@@ -339,10 +339,6 @@ static int check_member(const struct primary *p, const struct peer_hello *hello)
 	bool was_member = member_id_is_of(hello->id, hello->name) &&
 			  primary_has_removed(p, hello->name);
 
-	if (was_member && hello->term != 0 &&
-	    p->state.term > hello->term + SURVIVOR_TERMS / 2)
-		return err_set(KV_ENOTFOUND, "'%s' " SURVIVOR_ADVICE,
-			       hello->name);
 	if (m == NULL && (p->core.leads || hello->cluster_id == 0) &&
 	    p->state.id != 0)
 		return err_set(was_member ? KV_ENOTFOUND : KV_EPERM,
@@ -374,6 +370,9 @@ int primary_accept(struct replica *replica, const struct peer_hello *hello)
 	/* A disk that was rolled back may not list the witness yet. */
 	if (r == 0 && p->state.id != 0)
 		check_memory(p, hello);
+	/* A node of an older release must learn of it too. */
+	if (r == 0 && primary_has_left_out(p, hello))
+		r = err_set(KV_ENOTFOUND, "'%s' " SURVIVOR_ADVICE, hello->name);
 	if (r == 0)
 		r = check_release(p, hello);
 	if (r == 0)
@@ -388,6 +387,7 @@ int primary_accept(struct replica *replica, const struct peer_hello *hello)
 				       p->options.node);
 	}
 	note_handshake(p, hello);
+	primary_notice_survivor(p, hello);
 	maybe_begin(p);
 	return 0;
 }

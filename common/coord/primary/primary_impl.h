@@ -11,7 +11,7 @@
  *	primary_members.h	who takes part, by name; who may vote
  *	primary_handshake.h	who was met, and what was promised
  *	primary_founding.c	two foundings of one cluster
- *	primary_survivor.c	what a cluster of one survivor lacks
+ *	primary_survivor.c	the nodes that a survivor has left out
  *	primary_requests.h	requests: carried out here, elsewhere, or later
  *	primary_snapshot.h	snapshots, in and out
  *	primary_admin.h		admin commands, and what a leader does by itself
@@ -201,6 +201,11 @@ void primary_suspend(struct primary *p);
 
 /* ---- primary_survivor.c ---- */
 
+/* Whether the peer was a member before a survivor began this cluster anew. */
+bool primary_has_left_out(const struct primary *p,
+			  const struct peer_hello *hello);
+/* Expels this node if the peer is a survivor that has left it out. */
+void primary_notice_survivor(struct primary *p, const struct peer_hello *hello);
 /* Without the entries that begin terms. */
 struct last_write primary_last_write(const struct primary *p);
 /* As SURVIVOR_KEY has it; zeros if there is none. */

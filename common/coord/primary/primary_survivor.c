@@ -1,5 +1,10 @@
 /*
- * primary_survivor.c - keeps the writes that a survivor lacks.
+ * primary_survivor.c - stops the nodes that a survivor has left out, and keeps
+ * the writes that it lacks.
+ *
+ * Those nodes still have a majority by their own list. So every member of the
+ * survivor's cluster refuses their handshakes, which expels them. A node that
+ * starts gives no vote before it has had time for that: primary_hears_out().
  *
  * A node that is made the survivor logs its last write. The nodes that it has
  * left out may have later ones, which the cluster had acknowledged. Adding such
@@ -15,6 +20,44 @@
 #include "store/register.h"
 
 #include <xxhash.h>
+
+/* A log that reaches a later term than the peer's has the entry that added the
+ * peer. So even a follower that lags can tell that it is a member no more. */
+bool primary_has_left_out(const struct primary *p,
+			  const struct peer_hello *hello)
+{
+	uint64_t term = p->state.term;
+
+	if (hello->term == 0 || !member_id_is_of(hello->id, hello->name) ||
+	    !primary_list_is_logged(p) ||
+	    primary_state_is_superseded(&p->state))
+		return false;
+	if (!p->state.alone &&
+	    store_log_term(p->store, store_appended(p->store), &term) != 0)
+		return false;
+	for (unsigned i = 0; i < p->members.nknown; i++) {
+		const struct member *m = members_find_name(
+			&p->members.known[i].list, hello->name);
+
+		/* It is a member, or needs the link to become that one. */
+		if (m != NULL &&
+		    (m->id == hello->id || !m->voter || !hello->is_voter))
+			return false;
+	}
+	return term > hello->term + (SURVIVOR_TERMS / 2);
+}
+
+/* Only a survivor is a voter under its old ID with another directory. One of
+ * protocol 10 refuses the nodes that it has left out only while it leads. */
+void primary_notice_survivor(struct primary *p, const struct peer_hello *hello)
+{
+	const struct member *m = members_find(primary_members(p), hello->id);
+
+	if (m != NULL && m->voter && hello->is_voter &&
+	    m->dir_id != hello->dir_id &&
+	    hello->term > p->state.term + (SURVIVOR_TERMS / 2))
+		primary_note_removal(p, hello->term);
+}
 
 struct last_write primary_write_at(const struct store *s, bool masterless,
 				   uint64_t entry)

@@ -81,6 +81,7 @@ survive_by_mistake() {
 	kv-serve --survivor -d n1
 	up n1
 	old_majority_is_stopped
+	eventually kv-get -a "127.0.0.1:${ports[n1]}" owner
 	for order in 'n1 n2 n3' 'n3 n2 n1'; do
 		run -69 kv-cluster status -a "$(for node in $order; do
 			echo "127.0.0.1:${ports[$node]}"
