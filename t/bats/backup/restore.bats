@@ -10,10 +10,6 @@ setup() {
 	in_directory
 }
 
-clean_up() {
-	[ ! -S s/kv.sock ] || kv-serve --stop -d s 2>/dev/null || true
-}
-
 latest() { kv-backup --list archive | tail -n 1 | cut -f 5; }
 
 fill() {

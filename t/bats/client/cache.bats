@@ -10,10 +10,6 @@ setup() {
 	mkfifo go held
 }
 
-clean_up() {
-	[ ! -d s ] || kv-serve --stop -d s 2>/dev/null || true
-}
-
 @test "the bytes are exact, from the command and from the cache" {
 	: >empty
 	printf 'a\n\n' >newlines

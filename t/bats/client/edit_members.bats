@@ -10,10 +10,6 @@ setup() {
 	in_directory
 }
 
-clean_up() {
-	[ ! -S s/kv.sock ] || kv-serve --stop -d s 2>/dev/null || true
-}
-
 # edits OLD NEW OPTION...
 edits() {
 	kv-set k "$1"

@@ -10,10 +10,6 @@ setup() {
 	in_directory
 }
 
-clean_up() {
-	[ ! -S s/kv.sock ] || kv-serve --stop -d s 2>/dev/null || true
-}
-
 fill() {
 	kv-set --bulk --json <<-'END'
 		{"key":"log:hash","type":"hash","value":{"a":"1"}}

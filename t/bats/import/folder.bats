@@ -9,10 +9,6 @@ setup() {
 	in_directory
 }
 
-clean_up() {
-	[ ! -S s/kv.sock ] || kv-serve --stop -d s 2>/dev/null || true
-}
-
 make_site() {
 	mkdir -p site/a/b site/empty
 	printf 'text\n\n' >site/index.csv

@@ -10,10 +10,6 @@ setup() {
 	in_directory
 }
 
-clean_up() {
-	[ ! -S s/kv.sock ] || kv-serve --stop -d s 2>/dev/null || true
-}
-
 orders() {
 	cat >orders.csv <<-'END'
 		id,city,item,total,day,status

@@ -276,7 +276,7 @@ kill_own() {
 
 # A suite that has more to clean up defines clean_up().
 teardown() {
-	local pid
+	local pid socket
 
 	for pid in "${servers[@]}"; do
 		kill_own "$pid" || continue
@@ -286,4 +286,8 @@ teardown() {
 	if declare -F clean_up >/dev/null; then
 		clean_up
 	fi
+	# An on-demand server would write files while bats removes its directory.
+	for socket in "$BATS_TEST_TMPDIR"/*/kv.sock; do
+		[ ! -S "$socket" ] || kv-serve --stop -d "${socket%/*}" 2>/dev/null || true
+	done
 }
