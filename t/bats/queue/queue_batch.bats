@@ -706,3 +706,39 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 	ended 0 "$worker"
 	assert_equal "$(cat err)" ''
 }
+
+@test "no earlier death is reported, although a later key has the older one" {
+	for key in b a; do
+		kv-set "q:$key" x
+		kill_in_job --tries 1 q:
+		eventually exists "dead:q:$key"
+	done
+	kv-set q:c x
+	run -0 kv-queue work --tries 1 q: true
+	assert_output ''
+}
+
+@test "a dead letter that is running, and may go back to its queue, is no death" {
+	kv-set q:a x
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kv-set dead:q:old y
+	kv-queue work --tries 1 --dead q: dead:q: sh -c 'echo >held; exec sleep 600' 3>&- &
+	servers+=("$!")
+	await_fifo held
+	notify_fifo go
+	ended 0 "$worker"
+	assert_equal "$(cat err)" ''
+}
+
+@test "a death in a nested queue fails a worker that has --nested" {
+	kv-set q:a x
+	worker --nested --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	key=$(kv-queue add q:inner: x)
+	kill_in_job --tries 1 q:inner:
+	eventually exists "dead:$key"
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:$key'"
+}
