@@ -15,6 +15,7 @@ setup() {
 	load ../bats/support/helper
 	load ../bats/support/cluster
 	load ../bats/support/pause
+	load ../bats/support/waits
 	load older
 	load rolling
 	cd "$BATS_TEST_TMPDIR" || exit
@@ -99,6 +100,30 @@ add_older() {
 			assert_equal "$(kv-queue work -t 60 --arg q: echo)" "$(seq 20)"
 		done
 	done
+}
+
+@test "a worker that starts under 0.8.0 takes no earlier death for a new one" {
+	mkfifo held go
+	plan_cluster 3
+	start_node n1
+	for node in n2 n3; do start_older $node; done
+	await_cluster
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	eventually kv-cluster transfer n1
+	kv-set q:1 x
+	kv-queue work --tries 1 --lease 1 q: sh -c 'echo >held; exec sleep 600' 3>&- &
+	servers+=("$!")
+	await_fifo held
+	kill -KILL "${servers[-1]}"
+	eventually kv-get dead:q:1
+	eventually kv-cluster transfer n2
+	kv-set q:2 x
+	kv-queue work -t 60 --tries 1 q: sh -c 'echo >held; read -r _ <go' 3>&- &
+	servers+=("$!")
+	await_fifo held
+	eventually kv-cluster transfer n1
+	notify_fifo go
+	ended 0 "${servers[-1]}"
 }
 
 @test "a restore of delayed jobs changes nothing until 0.8.0 is upgraded" {

@@ -70,7 +70,8 @@ static int announce(void *arg, const struct item *jobs, size_t n)
 	return compare(arg, jobs, n);
 }
 
-/* A server that does not know the request has recorded no deaths. */
+/* If a server does not know the request, a later one's deaths cannot be told
+ * from earlier ones, so none counts. */
 static int list_dead(struct deaths *d, const struct kv_options *where,
 		     job_page_fn *fn)
 {
@@ -80,7 +81,10 @@ static int list_dead(struct deaths *d, const struct kv_options *where,
 	if (r == 0)
 		r = lock_walk_jobs(db, JOB_DEATHS, d->queue->dead, fn, d);
 	kv_close(db);
-	return r == KV_EDATA ? 0 : r;
+	if (r != KV_EDATA)
+		return r;
+	d->earlier = UINT64_MAX;
+	return 0;
 }
 
 /* It reads the files, because a server that starts finds the dead workers.

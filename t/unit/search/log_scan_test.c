@@ -436,6 +436,8 @@ static void a_late_value_that_no_filter_selects_still_causes_its_refusal(void)
 	put_both("code", slice_str("{\"city\":\"town1\",\"n\":\"0999\"}"));
 	CHECK_INT(compare_filter("city=town7", "n=999", false), KV_EDATA);
 	put_both("version", slice_str("{\"city\":\"town1\",\"n\":\"3.250\"}"));
+	CHECK_INT(compare_filter("city=town7", "n=3.25", false), 0);
+	put_both("other", slice_str("{\"city\":\"town1\",\"n\":\"3.25\"}"));
 	CHECK_INT(compare_filter("city=town7", "n=3.25", false), KV_EDATA);
 	put_both("word", slice_str("{\"city\":\"town1\",\"n\":\"twelve\"}"));
 	CHECK_INT(compare_filter("n>190", NULL, false), KV_EDATA);
