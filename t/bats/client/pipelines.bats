@@ -89,6 +89,18 @@ start_waiter() {
 	assert_equal "$(kv-get -k -p '')" a
 }
 
+@test "a stray space is found after keys whose values exceed one reply" {
+	serve --max-memory 64M
+	for n in 1 2 3 4; do
+		head -c 3000000 /dev/zero | kv-set "big$n " -
+	done
+	keys z
+	printf '%s \n' big{1..4} z >list
+	run -65 kv-del --keys-from list
+	assert_output --partial "no key 'z '"
+	assert_equal "$(kv-get -c)" 5
+}
+
 @test "a list may have CRLF, byte order marks, empty lines and duplicates" {
 	keys a b c d
 	printf '\357\273\277a\r\n\r\n\357\273\277b\r\na\r\nnone\r\nc' >list

@@ -349,6 +349,16 @@ keeps() {
 	[ ! -e s ]
 }
 
+@test "a header of two columns may have letters beyond ASCII" {
+	printf '%s\n' name,Größe ada,klein bob,mittel >in.csv
+	run -65 kv-set --bulk in.csv
+	assert_output --partial 'may be a header or a record'
+	printf '%s\t%s\n' имя роль ada admin ada dev >in.tsv
+	run -65 kv-set --bulk in.tsv
+	assert_output --partial "duplicate key 'ada'"
+	[ ! -e s ]
+}
+
 @test "keys and values without a header load as they are" {
 	for rows in 'ada,london|bob,paris' 'name,ada|city,york|role,dev' 'name,ada' \
 		'host,localhost|user,ada|mode,fast' 'Ada,York|Bob,Bath|Cy,Hull|Di,Ely' \

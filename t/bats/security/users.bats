@@ -88,6 +88,20 @@ start_guarded() {
 	assert_equal "$(kv-get app:x)" good
 }
 
+@test "in a cluster, a writer who restores a foreign archive lacks no right" {
+	load ../support/cluster
+	add_user writer rw:
+	kv-set -d other x theirs
+	kv-backup -d other archive
+	plan_cluster 1
+	start_node n1 --users users
+	port=${ports[n1]}
+	eventually as writer kv-set x ours
+	run -65 as writer kv-backup --restore archive
+	assert_output --partial 'is not its archive'
+	assert_equal "$(as writer kv-get x)" ours
+}
+
 @test "only an admin may inject sync failures" {
 	start_guarded
 	as deploy kv-set app:x 1

@@ -28,6 +28,13 @@ setup() {
 	assert_line -n 1 --partial '"change":"set","key":"c"'
 }
 
+@test "a damaged value is named as it is known in its database" {
+	kv-set --db 3 k fragile
+	flip_text s fragile
+	run -65 --separate-stderr kv-watch --db 3 -n 1
+	[[ $stderr == *"the value of 'k' is damaged"* ]] || fail "$stderr"
+}
+
 @test "--exec sees a damaged value, and --state moves past it" {
 	run -65 --separate-stderr kv-watch -n 3 --state state --exec cat
 	assert_line $'3+\tdamaged\tb'
