@@ -4,6 +4,8 @@
  */
 #include "primary_cluster.h"
 
+#include "coord/primary/primary_impl.h"
+
 static void stop_all(void)
 {
 	begin_with((struct sim_options){.members = 3, .nodes = 4});
@@ -123,9 +125,67 @@ static void a_node_is_expelled_even_if_the_survivor_accepts_it(void)
 	finish();
 }
 
+static void an_empty_node_is_not_taken_for_an_old_one(void)
+{
+	struct peer_hello hello;
+
+	start_survivor();
+	CHECK_INT(leader(), 1);
+	CHECK_INT(sim_start(net, 4), 0);
+	CHECK_INT(outcome(sim_order(net, 1, CLUSTER_ADD, 4)), 0);
+	sim_wipe(net, 2);
+	hello = old_hello();
+	CHECK_INT(hello.term, 0);
+	CHECK_INT(replica_accept(sim_replica(net, 4), &hello), 0);
+	finish();
+}
+
+/* The rest have no survivor: elections alone can put terms that far apart. */
+static void skip_terms(unsigned node)
+{
+	struct fs *fs = simfs_fs(sim_disk(net, node));
+	struct primary_state state;
+
+	CHECK_INT(primary_state_load(&state, fs, SIM_DIR), 0);
+	state.term += SURVIVOR_TERMS;
+	CHECK_INT(primary_state_save(&state, fs, SIM_DIR), 0);
+}
+
+static void a_member_that_has_missed_many_terms_returns(void)
+{
+	stop_all();
+	for (unsigned node = 2; node <= 3; node++)
+		skip_terms(node);
+	start_the_others();
+	set(leader(), "key", "new");
+	CHECK_INT(sim_start(net, 1), 0);
+	check_same(3);
+	CHECK(!primary_is_removed(sim_primary(net, 1)));
+	CHECK(has(1, "key", "new"));
+	finish();
+}
+
+static void a_follower_that_lags_accepts_a_member_it_does_not_know(void)
+{
+	struct peer_hello hello;
+
+	stop_all();
+	start_the_others();
+	CHECK_INT(sim_start(net, 4), 0);
+	CHECK_INT(outcome(sim_order(net, leader(), CLUSTER_ADD, 4)), 0);
+	replica_hello(sim_replica(net, 4), "n1", &hello);
+	skip_terms(1);
+	CHECK_INT(sim_start(net, 1), 0);
+	CHECK_INT(replica_accept(sim_replica(net, 1), &hello), 0);
+	finish();
+}
+
 TEST_MAIN(T(a_survivor_expels_them_before_it_leads),
 	  T(a_survivor_expels_them_as_a_follower),
 	  T(they_wait_for_a_survivor_that_answers_late),
 	  T(a_node_of_an_older_release_is_expelled),
 	  T(a_node_whose_name_was_given_to_another_is_expelled),
-	  T(a_node_is_expelled_even_if_the_survivor_accepts_it))
+	  T(a_node_is_expelled_even_if_the_survivor_accepts_it),
+	  T(an_empty_node_is_not_taken_for_an_old_one),
+	  T(a_member_that_has_missed_many_terms_returns),
+	  T(a_follower_that_lags_accepts_a_member_it_does_not_know))
