@@ -142,3 +142,37 @@ survive_by_mistake() {
 	assert_output --partial 'was not erased'
 	grep -qa missed n2/*.log
 }
+
+# As kv-troubleshooting(7) says. With its directory, n2 would expel the others.
+undo_a_survivor() {
+	local node
+
+	start_cluster 5 --mode "$mode"
+	for node in n1 n2; do kill_node $node; done
+	eventually kv-set -a "127.0.0.1:${ports[n3]}" owner newer
+	for node in n3 n4 n5; do kill_node $node; done
+	kv-serve --survivor -d n1
+	rm -r n2
+	up n1 n2
+	eventually kv-cluster add -a "127.0.0.1:${ports[n1]}" "n2=127.0.0.1:${ports[n2]}"
+	up n3 n4 n5
+	for node in n3 n4 n5; do
+		await_info $node state removed
+		kill_node $node
+	done
+	unmount n1 n2
+	rm -f n[345]/removed.* n[345]/members/removed.*
+	up n1 n2 n3 n4 n5
+	await_cluster
+	assert_equal "$(kv-get -a "127.0.0.1:${ports[n2]}" owner)" newer
+}
+
+@test "the old majority is brought back after a node was added to the survivor" {
+	mode=raft
+	undo_a_survivor
+}
+
+@test "so is a masterless one" {
+	mode=masterless
+	undo_a_survivor
+}
