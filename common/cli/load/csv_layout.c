@@ -427,14 +427,6 @@ static bool stands_out(const struct csv_row *row,
 	       (own & (STYLE_UNDERSCORE | STYLE_YEAR)) != 0;
 }
 
-/* How likely two words are to be a header rather than a key and its value. */
-enum pair_doubt {
-	DOUBT_NONE,   /* they are not words, or one recurs below */
-	DOUBT_WORDS,  /* nothing sets them apart */
-	DOUBT_SOME,   /* one is a usual name, or unlike the cells below it */
-	DOUBT_STRONG, /* in a way that is rare among keys and values */
-};
-
 static bool is_words(struct slice cell)
 {
 	for (size_t i = 0; i < cell.len; i++) {
@@ -446,38 +438,28 @@ static bool is_words(struct slice cell)
 	return kind_of(cell) == KIND_TEXT;
 }
 
-/* A key may be a usual name or unlike the others, as "colour" above "user:1".
- * A value is seldom both. */
-static enum pair_doubt doubt_pair(const struct csv_row *row,
-				  const struct column_style *below,
-				  unsigned rows)
+/* Whether two words are set apart from the keys and values below them. */
+static bool may_head_pairs(const struct csv_row *row,
+			   const struct column_style *below, unsigned rows)
 {
 	unsigned own = STYLE_CAPITAL | STYLE_UNDERSCORE;
-	bool is_name[2], is_unlike[2];
+	bool differs = false;
 
 	if (rows == 0 || csv_width(row) != 2)
-		return DOUBT_NONE;
+		return false;
 	for (size_t i = 0; i < 2; i++) {
 		struct slice cell = csv_cell(row, i);
 		unsigned style = style_of(cell),
 			 all = below[i].has & ~below[i].lacks;
 
 		if (!is_words(cell))
-			return DOUBT_NONE;
-		is_name[i] = is_column_name(cell) && !below[i].has_name;
-		is_unlike[i] =
-			rows >= (is_name[i] ? 2 : 3) &&
-			(all & ~style & ~(unsigned)STYLE_UNDERSCORE) != 0;
+			return false;
+		differs |= is_column_name(cell) && !below[i].has_name;
+		differs |= rows >= 3 &&
+			   (all & ~style & ~(unsigned)STYLE_UNDERSCORE) != 0;
 		own &= rows >= 2 ? style & ~below[i].has : 0;
 	}
-	if ((is_name[1] && is_unlike[1]) || (is_name[0] && own != 0) ||
-	    (is_name[0] && is_unlike[0] &&
-	     slice_is_word(csv_cell(row, 0), "id")))
-		return DOUBT_STRONG;
-	return is_name[0] || is_name[1] || is_unlike[0] || is_unlike[1] ||
-			       own != 0
-		       ? DOUBT_SOME
-		       : DOUBT_WORDS;
+	return differs || own != 0;
 }
 
 /* What the row at trial.header is, to judge by the rows below it. */
@@ -488,7 +470,7 @@ struct first_row {
 	bool heads_pairs; /* it is a header, although it has only two cells */
 	bool tops_values; /* it has text above many numbers or dates */
 	bool has_names;	  /* those of --header */
-	enum pair_doubt doubt;
+	bool may_head_pairs;
 };
 
 static bool is_typed(unsigned kinds)
@@ -505,7 +487,7 @@ static bool heads_pairs(const struct csv_row *row, const unsigned char *below,
 
 	if (kind_of(a) != KIND_TEXT || kind_of(b) != KIND_TEXT)
 		return false;
-	return (is_column_name(a) && is_column_name(b)) ||
+	return are_column_names(a, b) ||
 	       (is_typed(below[0]) && (rows >= 2 || is_column_name(a))) ||
 	       (is_typed(below[1]) && is_column_name(b));
 }
@@ -584,8 +566,8 @@ static int classify_first_row(const struct sample *sample,
 		out->has_data |= recurs && out->votes < 2;
 		out->stands_out = stands_out(&first.row, styles);
 		out->heads_pairs = heads_pairs(&first.row, below, n);
-		if (!recurs)
-			out->doubt = doubt_pair(&first.row, styles, n);
+		out->may_head_pairs =
+			!recurs && may_head_pairs(&first.row, styles, n);
 		out->tops_values =
 			n >= 3 && is_typed(below[1]) &&
 			kind_of(csv_cell(&first.row, 1)) == KIND_TEXT;
@@ -633,25 +615,18 @@ static bool is_sheet(const struct source *s, const struct trial *t,
 	return width > 2 || first->heads_pairs || s->options->types.n != 0;
 }
 
-/* For input that is not a sheet. Most files named .csv have a header, so less
- * evidence counts against them. */
+/* For input that is not a sheet. Most files named .csv have a header. */
 static int check_pairs(struct source *s, const struct trial *t,
 		       const struct first_row *first)
 {
-	const struct reader_options *o = s->options;
-
-	if (o->force ||
-	    first->doubt <
-		    (o->named == NAMED_FORMAT ? DOUBT_SOME : DOUBT_STRONG))
+	if (s->options->force || s->options->named != NAMED_FORMAT ||
+	    !first->may_head_pairs)
 		return 0;
 	source_skip(s, t->header);
 	s->line = s->lines + 1;
 	return source_fail(s, KV_EDATA,
 			   "this row may be a header or a record: add --key "
-			   "@row if it is the header, or else %s",
-			   o->format == INPUT_TSV
-				   ? "--format tsv"
-				   : "--header key,value --skip-lines 0");
+			   "@row if it is the header, or else --format csv");
 }
 
 int csv_layout_is_sheet(struct source *s)
@@ -668,11 +643,8 @@ int csv_layout_is_sheet(struct source *s)
 				       &first);
 	if (r != 0)
 		return r;
-	if (is_sheet(s, &t, &first))
-		return 1;
 	s->has_rows = first.tops_values;
-	s->has_one_value = first.doubt != DOUBT_NONE;
-	return check_pairs(s, &t, &first);
+	return is_sheet(s, &t, &first);
 }
 
 /* Excel's first line "sep=;". */

@@ -17,9 +17,9 @@ struct csv_layout {
 	bool numbers_rows;    /* it is a sheet, and no --key was given */
 };
 
-/* If the first row may be the header of two columns, both functions return
- * KV_EDATA, or with less evidence read it as a key and a value, but set
- * s->has_rows or s->has_one_value. */
+/* Both functions set s->has_rows if the first row may be the header of two
+ * columns, although they read it as a key and a value. In a file that is only
+ * named .csv, such a row is KV_EDATA. */
 
 /* Consumes what stands above the header. There is none if --header has given
  * any `names`. 0; KV_EDATA if the layout is ambiguous or lacks the --key

@@ -311,13 +311,9 @@ int reader_next(struct reader *r, struct change *out)
 		code = client_check_value(out->value);
 	if (code != 0)
 		return source_fail(s, code, "%s", err_text());
-	if (s->has_rows)
-		code = source_check_unique(s, out->key);
-	else if (s->has_one_value)
-		code = source_check_value(s, out);
-	else
+	if (!s->has_rows)
 		check_duplicate(r, out);
-	if (code != 0)
+	else if ((code = source_check_unique(s, out->key)) != 0)
 		return code;
 	s->records++;
 	return 1;

@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/mman.h>
-#include <sys/param.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -185,8 +184,9 @@ int source_rewind(struct source *s)
 
 /* ---- keys ---- */
 
-static int has_seen_hash(struct source *s, uint64_t hash)
+int source_has_seen(struct source *s, struct slice key)
 {
+	uint64_t hash = XXH3_64bits(key.data, key.len);
 	size_t probe = 0, place, rest = (size_t)(hash >> 33);
 
 	while (hash_index_next(&s->seen, (uint32_t)hash, &probe, &place))
@@ -196,11 +196,6 @@ static int has_seen_hash(struct source *s, uint64_t hash)
 		return source_no_memory(s);
 	hash_index_add(&s->seen, (uint32_t)hash, rest);
 	return 0;
-}
-
-int source_has_seen(struct source *s, struct slice key)
-{
-	return has_seen_hash(s, XXH3_64bits(key.data, key.len));
 }
 
 int source_check_unique(struct source *s, struct slice key)
@@ -218,15 +213,6 @@ int source_check_unique(struct source *s, struct slice key)
 		s->options->flattens ? "choose another --delimiter"
 				     : "keep all rows with --key @row, join "
 				       "columns with --key A,B");
-}
-
-int source_check_value(struct source *s, const struct change *c)
-{
-	uint64_t seed = XXH3_64bits(c->key.data, c->key.len);
-	int r = has_seen_hash(
-		s, XXH3_64bits_withSeed(c->value.data, c->value.len, seed));
-
-	return r == 0 ? source_check_unique(s, c->key) : MIN(r, 0);
 }
 
 /* ---- lines ---- */
@@ -304,9 +290,12 @@ bool is_column_name(struct slice s)
 	return false;
 }
 
-bool looks_like_header(const struct change *c)
+bool are_column_names(struct slice a, struct slice b)
 {
-	return is_column_name(c->key) && is_column_name(c->value);
+	a = slice_trim(a);
+	b = slice_trim(b);
+	return is_column_name(a) && is_column_name(b) &&
+	       (a.len != b.len || strncasecmp(a.data, b.data, a.len) != 0);
 }
 
 int source_place_key(struct source *s, struct slice *key)

@@ -43,7 +43,6 @@ struct source {
 	bool numbers_rows;	/* keys contain the number of their record */
 	bool has_rows;		/* records are rows, so no key may repeat */
 	bool is_checked;	/* a first pass has found that none does */
-	bool has_one_value;	/* a key may repeat only with the same value */
 	struct hash_index seen; /* the halves of the hashes of keys */
 
 	off_t start;	 /* of the input in its file; negative for a pipe */
@@ -92,8 +91,6 @@ int source_place_key(struct source *s, struct slice *key);
 int source_has_seen(struct source *s, struct slice key);
 /* KV_EDATA for a row with such a key, unless the options force it. */
 int source_check_unique(struct source *s, struct slice key);
-/* The same, but a whole record may repeat. */
-int source_check_value(struct source *s, const struct change *c);
 
 /* Consumes n unread bytes, and counts their lines. */
 void source_skip(struct source *s, size_t n);
@@ -113,8 +110,8 @@ const char *excerpt(struct slice text, char room[EXCERPT_MAX]);
 
 /* Whether it is a word that usually names a column. */
 bool is_column_name(struct slice s);
-/* Whether a first record consists of such words. */
-bool looks_like_header(const struct change *c);
+/* Two different ones: "name" and "Name" are a key and its label. */
+bool are_column_names(struct slice a, struct slice b);
 
 /* The same but for spaces around `s` and the case of ASCII letters. */
 bool slice_is_word(struct slice s, const char *word);

@@ -135,7 +135,7 @@ static bool is_quoted(struct slice s)
 static int check_format(struct source *s, struct tsv *t, const struct change *c)
 {
 	if (s->records == 0)
-		t->may_have_header = looks_like_header(c);
+		t->may_have_header = are_column_names(c->key, c->value);
 	else if (t->may_have_header)
 		return source_fail_at(s, 1, KV_EDATA,
 				      "this looks like a header, which needs "

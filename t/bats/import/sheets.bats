@@ -305,31 +305,12 @@ keeps() {
 	assert_equal "$(kv-get --values b:York c:York d:York | xargs)" '7 7 7'
 }
 
-@test "a .tsv file that may have a header loses no value to a repeated key" {
-	printf '%s\t%s\n' user role ada admin bob dev ada dev >roles.tsv
-	run -65 kv-set --bulk roles.tsv
-	assert_output --regexp "line 4 .*duplicate key 'ada'.*--key @row"
-	[ ! -e s ]
-	kv-set --bulk -p a: --key @row roles.tsv
-	assert_equal "$(kv-get -c -p a:)" 3
-	kv-set --bulk -p b: --format tsv roles.tsv
-	kv-set --bulk -p c: --force roles.tsv
-	kv-set --bulk -p d: <roles.tsv
-	assert_equal "$(kv-get --values b:ada c:ada d:ada | xargs)" 'dev dev dev'
-	for rows in 'user role ada dev ada dev' 'mode fast ada ops mode slow ada dev' \
-		'user:1 bo ada ops ada dev' 'key value ada ops ada dev'; do
-		xargs printf '%s\t%s\n' <<<"$rows" >in.tsv
-		kv-set --bulk -p e: --replace e: in.tsv
-		assert_equal "$(kv-get e:ada)" dev
-	done
-}
-
 @test "two words that look like a header are not stored as a record" {
 	for rows in 'name,town|ada,london' 'town,country|york,uk' 'Wer,Ort|ada,york|bob,bath' \
 		'host,owner|web1,ann|web2,bob|web3,cy' 'given_name,home_town|Ada,York|Bob,Bath'; do
 		tr '|' '\n' <<<"$rows" >in.csv
 		run -65 kv-set --bulk in.csv
-		assert_output --regexp 'line 1 .*--key @row .*--header key,value --skip-lines 0'
+		assert_output --regexp 'line 1 .*--key @row .*--format csv'
 		[ ! -e s ]
 		kv-set -d t --bulk -p r: --replace r: --key @row in.csv
 		assert_equal "$(kv-get -d t -c -p r:)" "$(($(wc -l <in.csv) - 1))"
@@ -339,23 +320,12 @@ keeps() {
 			assert_equal "$(kv-get -d t -c -p r:)" "$(wc -l <in.csv)"
 		done
 	done
-	for rows in 'id,role|u1,admin|u2,dev' 'user,email|ada,a@b.org|bob,b@c.org' \
-		'Name,Ort|ada,york|bob,bath'; do
-		run -65 kv-set --bulk --format csv <<<"${rows//|/$'\n'}"
-		tr '|,' '\n\t' <<<"$rows" >in.tsv
-		run -65 kv-set --bulk in.tsv
-		assert_output --partial '--format tsv'
-	done
-	[ ! -e s ]
 }
 
 @test "a header of two columns may have letters beyond ASCII" {
 	printf '%s\n' name,Größe ada,klein bob,mittel >in.csv
 	run -65 kv-set --bulk in.csv
 	assert_output --partial 'may be a header or a record'
-	printf '%s\t%s\n' имя роль ada admin ada dev >in.tsv
-	run -65 kv-set --bulk in.tsv
-	assert_output --partial "duplicate key 'ada'"
 	[ ! -e s ]
 }
 
@@ -368,11 +338,13 @@ keeps() {
 		assert_equal "$(kv-get -c -p r:)" "$(wc -l <in.csv)"
 	done
 	for rows in 'colour,blue|user:1,ada|user:2,bo|user:3,cy' 'sort,name|mode,fast|user,ada' \
-		'id,abc|host,db|user,ada'; do
+		'id,abc|host,db|user,ada' 'name,Name|save,Save|open,Open' 'Title,My Blog|lang,en|mode,dark'; do
 		tr '|,' '\n\t' <<<"$rows" >in.tsv
 		kv-set --bulk -p r: --replace r: in.tsv
 		assert_equal "$(kv-get -c -p r:)" "$(wc -l <in.tsv)"
 		kv-set --bulk -p r: --replace r: --format csv <<<"${rows//|/$'\n'}"
+		assert_equal "$(kv-get -c -p r:)" "$(wc -l <in.tsv)"
+		kv-set --bulk -p r: --replace r: <in.tsv
 		assert_equal "$(kv-get -c -p r:)" "$(wc -l <in.tsv)"
 	done
 }
