@@ -106,37 +106,20 @@ static int find_stray(kv *db, const struct request *req, struct spaced *x)
 	return r;
 }
 
-/* 1, 0 or KV_E... */
-static int any_exists(kv *db, struct slice *keys, size_t n)
-{
-	int r = 0;
-
-	for (size_t at = 0; r == 0 && at < n; at += KEYS_ASKED) {
-		bool found[KEYS_ASKED] = {0};
-
-		r = find_existing(db, keys + at, MIN(n - at, KEYS_ASKED),
-				  found);
-		for (size_t i = 0; r == 0 && i < KEYS_ASKED; i++)
-			r = found[i];
-	}
-	return r;
-}
-
 int keys_check_spaces(kv *db, const struct request *req)
 {
 	char listed[KEY_TEXT_MAX];
 	struct spaced x = {0};
 	int r = find_stray(db, req, &x);
 
-	if (r == 0 && x.stray.len != 0)
-		r = any_exists(db, x.listed, x.nlisted);
 	free(x.listed);
 	/* A deletion needs no right to read. */
-	if (r != 1)
+	if (r != 0 || x.stray.len == 0)
 		return r == KV_EPERM ? 0 : r;
 	return err_set(KV_EDATA,
 		       "there is no key '%s', but there is one without its "
-		       "spaces: remove them from the list; nothing was deleted",
+		       "spaces, so nothing was deleted: remove the spaces if "
+		       "they are a mistake, or else give the list with -0",
 		       key_text(x.stray, listed));
 }
 

@@ -12,9 +12,8 @@
  * in p->printed. */
 int keys_preview(struct printer *p, const struct request *req);
 
-/* KV_EDATA if the deletion would succeed and leave an unlisted key that differs
- * from a missing one only by its outer spaces. If no listed key exists, as when
- * the command is repeated, the deletion itself fails. */
+/* KV_EDATA if a key is missing, but exists without its outer spaces, and that
+ * key is not listed. */
 int keys_check_spaces(kv *db, const struct request *req);
 
 #endif

@@ -154,7 +154,7 @@ check_prefix() {
 	printf '%s\t1\n' a:1 b:1 | kv-set --db 3 --bulk
 	run -1 kv-mv --db 3 -p a: b:
 	assert_output "kv-mv: 'b:1' exists"
-	run -65 kv-del --db 3 --keys-from - <<<$'a:1 \nb:1'
+	run -65 kv-del --db 3 --keys-from - <<<'a:1 '
 	assert_output --partial "no key 'a:1 '"
 	kv-set --db 3 word x
 	run -65 kv-set --db 3 --add 1 word

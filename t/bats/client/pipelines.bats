@@ -74,19 +74,17 @@ start_waiter() {
 	assert_equal "$(kv-get -c)" 2
 }
 
-@test "keys with spaces are missing like any others once they are deleted" {
+@test "keys whose spaces are meant are deleted with -0, or with both spellings" {
 	keys a 'a ' b c
 	printf '%s\n' 'a ' b >list
 	kv-del --keys-from list
-	run -1 kv-del --keys-from list
-	assert_output ''
-	run -1 kv-del --chunk 1 --keys-from list
-	{ seq -f 'none%g ' 1000; cat list; echo zzz; } >long
-	run -1 kv-del --keys-from long
-	kv-set zzz 1
+	{ seq -f 'none%g ' 1000; cat list; echo c; } >long
 	run -65 kv-del --keys-from long
-	printf '%s\n' 'c ' c zzz | kv-del --keys-from -
+	assert_output --regexp "no key 'a '.* with -0"
+	tr '\n' '\0' <long | kv-del -0 --keys-from -
 	assert_equal "$(kv-get -k -p '')" a
+	printf '%s\n' 'a ' a | kv-del --keys-from -
+	run -1 kv-get a
 }
 
 @test "a stray space is found after keys whose values exceed one reply" {
