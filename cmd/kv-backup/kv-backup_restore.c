@@ -214,8 +214,12 @@ static bool is_unwritable(int code)
 
 static int write_note(struct restoration *x)
 {
-	int r = restore_note_write(&x->archive, &x->note);
+	int r;
 
+	/* It would apply to every store whose ID is unknown. */
+	if (x->note.store == 0)
+		return 0;
+	r = restore_note_write(&x->archive, &x->note);
 	x->has_note = r == 0;
 	return is_unwritable(r) && (!x->is_own || x->job->force) ? 0 : r;
 }

@@ -107,7 +107,7 @@ static int read_variables(void *arg)
 		r = environment_read(&job->environment, db, job->prefixes,
 				     job->nprefixes);
 	kv_close(db);
-	return r;
+	return database_reword(&job->database, r);
 }
 
 int main(int argc, char **argv)

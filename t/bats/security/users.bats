@@ -48,6 +48,8 @@ start_guarded() {
 		run -77 as deploy ${command%% *} --db 3 ${command#* }
 		assert_output --partial " 'app:x' in database 3"
 	done
+	run -77 as deploy kv-env --db 3 -p app:
+	assert_output --partial " 'app:' in database 3"
 }
 
 @test "a rename needs the rights to read and write the old name, and write the new" {
@@ -71,6 +73,16 @@ start_guarded() {
 	kv-set 'drop:x ' 1
 	as drop kv-del --keys-from - <<<'drop:x '
 	run -1 kv-get 'drop:x '
+}
+
+@test "a restore into a store of unknown ID leaves no note that others would resume" {
+	add_user writer rw:
+	seq -f $'key:%.0f\tvalue' 100 | kv-set -d other --bulk
+	kv-backup -d other archive
+	start_guarded
+	as writer kv-backup --restore archive
+	assert_equal "$(kv-get -c)" 100
+	run ! compgen -G 'archive/restore.*'
 }
 
 @test "a restore over keys names the right that it lacks" {
