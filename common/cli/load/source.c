@@ -295,7 +295,8 @@ bool are_column_names(struct slice a, struct slice b)
 	a = slice_trim(a);
 	b = slice_trim(b);
 	return is_column_name(a) && is_column_name(b) &&
-	       (a.len != b.len || strncasecmp(a.data, b.data, a.len) != 0);
+	       (a.len != b.len || slice_eq(a, b) ||
+		strncasecmp(a.data, b.data, a.len) != 0);
 }
 
 int source_place_key(struct source *s, struct slice *key)

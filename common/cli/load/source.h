@@ -110,7 +110,7 @@ const char *excerpt(struct slice text, char room[EXCERPT_MAX]);
 
 /* Whether it is a word that usually names a column. */
 bool is_column_name(struct slice s);
-/* Two different ones: "name" and "Name" are a key and its label. */
+/* Both, but not "name" and "Name", which are a key and its label. */
 bool are_column_names(struct slice a, struct slice b);
 
 /* The same but for spaces around `s` and the case of ASCII letters. */

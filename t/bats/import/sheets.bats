@@ -322,6 +322,11 @@ keeps() {
 	done
 }
 
+@test "a header may name a column twice, as that of a join does" {
+	run -65 kv-set --bulk <<<$'id\tid\n1\t7\n2\t7'
+	assert_output --partial 'looks like a header'
+}
+
 @test "a header of two columns may have letters beyond ASCII" {
 	printf '%s\n' name,Größe ada,klein bob,mittel >in.csv
 	run -65 kv-set --bulk in.csv
