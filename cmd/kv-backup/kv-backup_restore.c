@@ -214,12 +214,8 @@ static bool is_unwritable(int code)
 
 static int write_note(struct restoration *x)
 {
-	int r;
+	int r = restore_note_write(&x->archive, &x->note);
 
-	/* It would apply to every store whose ID is unknown. */
-	if (x->note.store == 0)
-		return 0;
-	r = restore_note_write(&x->archive, &x->note);
 	x->has_note = r == 0;
 	return is_unwritable(r) && (!x->is_own || x->job->force) ? 0 : r;
 }
@@ -237,13 +233,17 @@ static uint64_t hash_command(const struct job *job)
 }
 
 /* After an ordinary backup, "the latest state" may be half restored, or the
- * work of a week since. Any other moment is simply looked up again. */
+ * work of a week since. Any other moment is simply looked up again. Stores of
+ * unknown ID share one note, so it permits nothing. */
 static int resume(struct restoration *x, const struct restore_note *earlier)
 {
+	const struct archive *a = &x->archive;
+	bool is_shared = x->note.store == 0;
+	bool has_grown = a->members[a->count - 1].number != earlier->at.value;
 	char time[TIME_TEXT_MAX];
 
 	time_text(earlier->at.time_ms / 1000, time);
-	if (x->is_own && !x->has_latest)
+	if ((is_shared ? has_grown : x->is_own) && !x->has_latest)
 		return x->job->at_text != NULL
 			       ? 0
 			       : err_set(KV_EDATA,
@@ -253,6 +253,8 @@ static int resume(struct restoration *x, const struct restore_note *earlier)
 					 "--at " MOMENT_FILE_MARK "%" PRIu64
 					 ", or take that backup with --at now",
 					 time, earlier->at.value);
+	if (is_shared)
+		return 0;
 	x->note = *earlier;
 	x->resumes = true;
 	err_set(0, "completing an interrupted restore to the state of %s",
@@ -334,7 +336,7 @@ static int prepare(struct restoration *x)
 		r = with_timeline(x, dump);
 	if (r == 0 && !x->exists)
 		r = examine_store(x, true);
-	if (r == 0 && !x->is_own &&
+	if (r == 0 && !x->is_own && x->note.store != 0 &&
 	    (x->is_heir || (!x->has_keys && x->job->prefix.len == 0)))
 		x->note.heir_of =
 			x->archive.members[x->archive.count - 1].number;

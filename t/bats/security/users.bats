@@ -75,13 +75,26 @@ start_guarded() {
 	run -1 kv-get 'drop:x '
 }
 
-@test "a restore into a store of unknown ID leaves no note that others would resume" {
+@test "a failed restore into a store of unknown ID neither permits nor misleads the next" {
 	add_user writer rw:
-	seq -f $'key:%.0f\tvalue' 100 | kv-set -d other --bulk
+	head -c 20000000 /dev/urandom | kv-set -d other large -
 	kv-backup -d other archive
-	start_guarded
-	as writer kv-backup --restore archive
-	assert_equal "$(kv-get -c)" 100
+	start_server --users users --max-memory 16M
+	run ! as writer kv-backup --restore archive
+	compgen -G 'archive/restore.*'
+	stop_server
+
+	store=second
+	start_server --users users
+	kv-set precious 1
+	run -77 as writer kv-backup --restore archive
+	assert_equal "$(kv-get -k)" precious
+	kv-del -d other large
+	kv-backup -d other archive
+	run -65 as writer kv-backup --restore --force archive
+	assert_output --partial '--at file:1'
+	as writer kv-backup --restore --force --at file:1 archive
+	assert_equal "$(kv-get -k)" large
 	run ! compgen -G 'archive/restore.*'
 }
 
