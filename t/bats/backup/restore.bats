@@ -378,12 +378,12 @@ is_tidied() { [ "$(du -sk "$store" | cut -f 1)" -lt 3000 ]; }
 
 # It is killed when it prints the position, after the backup.
 interrupt_restore() {
-	run -141 python3 -c 'import os, signal
+	run -141 python3 -c 'import os, signal, sys
 r, w = os.pipe()
 os.close(r)
 os.dup2(w, 1)
 signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-os.execvp("kv-backup", ["kv-backup", "--restore", "archive"])'
+os.execvp("kv-backup", ["kv-backup", "--restore", *sys.argv[1:], "archive"])' "$@"
 }
 
 @test "after an interrupted restore and a backup, the user chooses the state" {
@@ -398,6 +398,32 @@ os.execvp("kv-backup", ["kv-backup", "--restore", "archive"])'
 	contents | cmp - bad
 	kv-backup --restore --at file:1 archive
 	contents | cmp - good
+}
+
+@test "a repeated --at is refused only if a backup has changed its meaning" {
+	fill
+	position=$(kv-watch --once | tail -n 1 | cut -f 1)
+	spoil
+	interrupt_restore --at now
+	kv-set later 1
+	kv-backup archive
+	run -65 kv-backup --restore --at now archive
+	assert_output --regexp 'complete it with --at file:[0-9]+, or name another'
+	interrupt_restore --at "$position"
+	kv-set later 2
+	kv-backup archive
+	kv-backup --restore --at "$position" archive
+	contents | cmp - good
+}
+
+@test "a restore of a prefix does not hide that a whole one was interrupted" {
+	fill
+	spoil
+	interrupt_restore
+	kv-backup archive
+	kv-backup --restore -p a: --at file:1 archive
+	run -65 kv-backup --restore archive
+	assert_output --partial '--at file:1'
 }
 
 @test "an interrupted restore is completed, with the state that it chose" {

@@ -84,6 +84,7 @@ start_guarded() {
 	compgen -G 'archive/restore.*'
 	stop_server
 
+	# shellcheck disable=SC2034 # for start_server
 	store=second
 	start_server --users users
 	kv-set precious 1
@@ -96,6 +97,26 @@ start_guarded() {
 	as writer kv-backup --restore --force --at file:1 archive
 	assert_equal "$(kv-get -k)" large
 	run ! compgen -G 'archive/restore.*'
+}
+
+@test "an admin does not repeat a writer's failed restore with a later state" {
+	add_user writer rw:
+	add_user root admin rw:
+	head -c 20000000 /dev/urandom | kv-set -d "$store" large -
+	kv-backup -d "$store" archive
+	kv-del -d "$store" large
+	kv-set -d "$store" mistake 1
+	start_server --users users --max-memory 16M
+	run ! as writer kv-backup --restore --force archive
+	stop_server
+	start_server --users users
+	as root kv-backup archive
+	run -65 as root kv-backup --restore archive
+	assert_output --partial '--at file:1'
+	as root kv-backup --restore --at file:1 archive
+	as root kv-backup archive
+	as writer kv-backup --restore --force archive
+	assert_equal "$(kv-get -k)" large
 }
 
 @test "a restore over keys names the right that it lacks" {
