@@ -24,8 +24,6 @@ struct restoration {
 	const struct job *job;
 	struct archive archive;
 	struct restore_note note, latest, earlier;
-	uint64_t store;			   /* its ID; 0 if unknown */
-	uint64_t alias;			   /* see find_owner() */
 	bool exists, has_keys, has_prefix; /* the store */
 	bool is_own, is_heir;
 	bool is_unknown; /* the user may not learn the store's ID */
@@ -50,15 +48,6 @@ static int find_key(kv *db, struct slice prefix, bool *found)
 	return r;
 }
 
-/* A restore of one prefix must not replace the note of another. */
-static uint64_t note_id(const struct restoration *x, uint64_t store)
-{
-	struct slice prefix = x->job->prefix;
-
-	return prefix.len != 0 ? store ^ XXH3_64bits(prefix.data, prefix.len)
-			       : store;
-}
-
 static int examine_store(struct restoration *x, bool creates)
 {
 	struct kv_options where = x->job->where;
@@ -73,8 +62,7 @@ static int examine_store(struct restoration *x, bool creates)
 	if (r == 0)
 		r = find_key(db, x->job->prefix, &x->has_prefix);
 	if (r == 0) {
-		r = capture_identify(db, &x->store);
-		x->note.store = note_id(x, x->store);
+		r = capture_identify(db, &x->note.store);
 		x->is_unknown = r == KV_EPERM;
 		r = x->is_unknown ? 0 : r;
 	}
@@ -130,16 +118,14 @@ static int with_timeline(struct restoration *x, timeline_fn *fn)
 	return r;
 }
 
-/* Some users see the ID of the archive's store as 0, and one user may repeat
- * another's restore. So each looks for the note under the other's ID too. */
 static int find_owner(struct restoration *x, const struct timeline *t)
 {
 	uint64_t id = timeline_member(t, t->periods[t->count - 1].end - 1)->id;
 
-	x->is_own = x->exists && id != 0 && id == x->store;
-	x->alias = x->is_own ? 0 : x->store == 0 ? id : x->store;
+	x->is_own = x->exists && id != 0 && id == x->note.store;
 	x->has_latest = restore_note_read_latest(&x->archive, &x->latest);
-	x->is_heir = x->exists && restore_note_is_heir(&x->archive, x->store);
+	x->is_heir =
+		x->exists && restore_note_is_heir(&x->archive, x->note.store);
 	return 0;
 }
 
@@ -253,6 +239,8 @@ static int has_same_state(struct restoration *x, const struct timeline *t)
 	struct moment now;
 	struct point p;
 
+	if (x->job->at.kind == MOMENT_TIME)
+		return x->job->at.value == then->time_ms / 1000;
 	if (timeline_find(t, &x->archive,
 			  restore_note_resolve(&x->archive, x->job->at),
 			  &p) != 0)
@@ -278,22 +266,22 @@ static int refuse_other_state(const struct restoration *x, const char *time)
 }
 
 /* After an ordinary backup, a later state may be half restored, or the work of
- * a week since. A note that may be another store's permits nothing. */
-static int resume(struct restoration *x, uint64_t store)
+ * a week since. Stores of unknown ID share one note, so it permits nothing. */
+static int resume(struct restoration *x)
 {
-	bool is_mine = store != 0 && store == x->store;
 	char time[TIME_TEXT_MAX];
 	int same;
 
-	if (!restore_note_read(&x->archive, note_id(x, store), &x->earlier) ||
+	if (!restore_note_read(&x->archive, x->note.store, &x->earlier) ||
 	    x->earlier.command != x->note.command)
 		return 0;
 	same = with_timeline(x, has_same_state);
 	if (same < 0)
 		return same;
 	time_text(x->earlier.at.time_ms / 1000, time);
-	if (!is_mine || (x->is_own &&
-			 !(x->has_latest && (same || x->job->at_text != NULL))))
+	if (x->note.store == 0 ||
+	    (x->is_own &&
+	     !(x->has_latest && (same || x->job->at_text != NULL))))
 		return same ? 0 : refuse_other_state(x, time);
 	x->note = x->earlier;
 	x->resumes = true;
@@ -311,11 +299,7 @@ static int begin(struct restoration *x)
 	x->note.command = hash_command(x->job);
 	if (r == 0)
 		r = with_timeline(x, find_owner);
-	if (r == 0 && x->exists)
-		r = resume(x, x->store);
-	if (r == 0 && x->exists && !x->resumes && x->alias != x->store)
-		r = resume(x, x->alias);
-	return r;
+	return r == 0 && x->exists ? resume(x) : r;
 }
 
 /* A store in Ceph that was created again has the ID of the old one. */
@@ -372,12 +356,10 @@ static int prepare(struct restoration *x)
 		return refuse_overwrite(x);
 	if (r == 0)
 		r = with_timeline(x, dump);
-	if (r == 0 && !x->exists) {
+	if (r == 0 && !x->exists)
 		r = examine_store(x, true);
-		x->alias = x->store;
-	}
-	if (r == 0 && !x->is_own && x->store != 0 && x->job->prefix.len == 0 &&
-	    (x->is_heir || !x->has_keys))
+	if (r == 0 && !x->is_own && x->note.store != 0 &&
+	    (x->is_heir || (!x->has_keys && x->job->prefix.len == 0)))
 		x->note.heir_of =
 			x->archive.members[x->archive.count - 1].number;
 	return r != 0 ? r : write_note(x);
@@ -385,17 +367,8 @@ static int prepare(struct restoration *x)
 
 static int finish(struct restoration *x)
 {
-	struct restore_note other;
-	int r = 0;
-
 	if (!x->has_note)
 		return 0;
-	if (x->alias != x->store &&
-	    restore_note_read(&x->archive, note_id(x, x->alias), &other) &&
-	    other.command != 0)
-		r = restore_note_remove(&x->archive, other.store);
-	if (r != 0)
-		return r;
 	x->note.command = 0;
 	return x->note.heir_of != 0
 		       ? write_note(x)

@@ -19,7 +19,7 @@
 #define RESTORE_NOTE_LATEST UINT64_MAX
 
 struct restore_note {
-	uint64_t store;	  /* its ID, combined with any prefix */
+	uint64_t store;	  /* its ID */
 	uint64_t command; /* a hash of the options; 0: it is complete */
 	struct moment at; /* from timeline_pin() */
 	uint64_t heir_of; /* the archive's last file; 0: it may not continue */

@@ -416,14 +416,16 @@ os.execvp("kv-backup", ["kv-backup", "--restore", *sys.argv[1:], "archive"])' "$
 	contents | cmp - good
 }
 
-@test "a restore of a prefix does not hide that a whole one was interrupted" {
+@test "a whole restore ends an interrupted one of a prefix" {
 	fill
 	spoil
-	interrupt_restore
+	interrupt_restore -p a:
+	kv-backup --restore archive
+	kv-set a:later 1
 	kv-backup archive
-	kv-backup --restore -p a: --at file:1 archive
-	run -65 kv-backup --restore archive
-	assert_output --partial '--at file:1'
+	kv-del a:later
+	kv-backup --restore -p a: archive
+	assert_equal "$(kv-get a:later)" 1
 }
 
 @test "an interrupted restore is completed, with the state that it chose" {

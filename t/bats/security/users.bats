@@ -99,24 +99,20 @@ start_guarded() {
 	run ! compgen -G 'archive/restore.*'
 }
 
-@test "an admin does not repeat a writer's failed restore with a later state" {
+@test "a writer repeats a failed restore to a given time, also after a backup" {
 	add_user writer rw:
-	add_user root admin rw:
-	head -c 20000000 /dev/urandom | kv-set -d "$store" large -
-	kv-backup -d "$store" archive
-	kv-del -d "$store" large
-	kv-set -d "$store" mistake 1
+	head -c 20000000 /dev/urandom | kv-set -d other large -
+	kv-backup -d other archive
+	time=$(kv-backup --list archive | grep -o '[0-9-]*T[0-9:]*Z' | tail -n 1)
 	start_server --users users --max-memory 16M
-	run ! as writer kv-backup --restore --force archive
+	run ! as writer kv-backup --restore --at "$time" archive
+	compgen -G 'archive/restore.*'
 	stop_server
+	kv-set -d other later 1
+	kv-backup -d other archive
 	start_server --users users
-	as root kv-backup archive
-	run -65 as root kv-backup --restore archive
-	assert_output --partial '--at file:1'
-	as root kv-backup --restore --at file:1 archive
-	as root kv-backup archive
-	as writer kv-backup --restore --force archive
-	assert_equal "$(kv-get -k)" large
+	as writer kv-backup --restore --force --at "$time" archive
+	kv-get large >/dev/null
 }
 
 @test "a restore over keys names the right that it lacks" {
