@@ -232,15 +232,17 @@ static uint64_t hash_command(const struct job *job)
 	       1;
 }
 
-/* Whether the options still mean the state that the note names. */
+/* Whether the options still mean the state that the note names. A position or
+ * a file always does. */
 static int has_same_state(struct restoration *x, const struct timeline *t)
 {
 	const struct moment *then = &x->earlier.at;
 	struct moment now;
 	struct point p;
 
-	if (x->job->at.kind == MOMENT_TIME)
-		return x->job->at.value == then->time_ms / 1000;
+	if (x->job->at.kind != MOMENT_LATEST)
+		return x->job->at.kind != MOMENT_TIME ||
+		       x->job->at.value == then->time_ms / 1000;
 	if (timeline_find(t, &x->archive,
 			  restore_note_resolve(&x->archive, x->job->at),
 			  &p) != 0)

@@ -416,6 +416,17 @@ os.execvp("kv-backup", ["kv-backup", "--restore", *sys.argv[1:], "archive"])' "$
 	contents | cmp - good
 }
 
+@test "a repeated restore of a position that was pruned suggests no other state" {
+	fill
+	spoil
+	interrupt_restore --at "$first"
+	kv-set later 1
+	kv-backup --base archive
+	rm archive/00000000000[12].*
+	run -65 kv-backup --restore --at "$first" archive
+	assert_output --partial "cannot restore position $first"
+}
+
 @test "a whole restore ends an interrupted one of a prefix" {
 	fill
 	spoil
