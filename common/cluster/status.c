@@ -424,6 +424,21 @@ static void set_health(struct node_status *node, enum health_state health)
 	strlcpy(node->condition, health_text(health), sizeof(node->condition));
 }
 
+/* A voter that was restored from before --survivor believes that it was left
+ * out, because it has its old identity. */
+static void mark_restored(struct cluster_status *status)
+{
+	for (unsigned i = 0; i < status->n && status->leader != NULL; i++) {
+		struct node_status *node = &status->nodes[i];
+		const struct member *m =
+			members_find_name(&status->members, node->name);
+
+		if (node->state == NODE_UP && node->health == HEALTH_REMOVED &&
+		    m != NULL && m->voter && node->term < status->leader->term)
+			set_health(node, HEALTH_COPIED);
+	}
+}
+
 static void summarise(struct cluster_status *status,
 		      const struct cluster_identity *known)
 {
@@ -470,6 +485,7 @@ static void summarise(struct cluster_status *status,
 	if (status->members.n == 0)
 		return;
 	mark_strangers(status, &status->members);
+	mark_restored(status);
 	status->quorum =
 		status->quorum && may_be_quorum(status, &status->members);
 	status->tolerated = count_tolerated(status);

@@ -201,7 +201,7 @@ void primary_suspend(struct primary *p);
 
 /* ---- primary_survivor.c ---- */
 
-/* Whether the peer was a member before a survivor began this cluster anew. */
+/* Whether the peer was a member before a survivor rebuilt this cluster. */
 bool primary_has_left_out(const struct primary *p,
 			  const struct peer_hello *hello);
 /* Expels this node if the peer is a survivor that has left it out. */

@@ -72,6 +72,30 @@ survive() {
 	survive
 }
 
+@test "a member that is restored from before a survivor is to be repaired" {
+	local first
+
+	mode=raft
+	found_as first
+	first=127.0.0.1:${ports[n1]}
+	for node in n1 n2 n3; do kill_node $node; done
+	mv n2 copy
+	kv-serve --survivor -d n1
+	up n1 n2 n3
+	for node in n2 n3; do
+		eventually kv-cluster add -a "$first" "$node=127.0.0.1:${ports[$node]}"
+	done
+	kill_node n2
+	rm -r n2
+	mv copy n2
+	up n2
+	await_info n2 state_code removed
+	run -0 kv-cluster status -a "$first"
+	assert_line 'n2: was copied or restored: to be repaired'
+	kv-cluster repair -a "$first" n2
+	check_first
+}
+
 survive_by_mistake() {
 	local order
 
