@@ -110,7 +110,7 @@ static int take_columns(void *context, const char *arg)
 				 arg);
 }
 
-static void add_options(struct options *o, struct search_command *job)
+static void add_query_options(struct options *o, struct search_command *job)
 {
 	struct kv_search *s = &job->search;
 	const struct option_row rows[] = {
@@ -162,6 +162,16 @@ static void add_options(struct options *o, struct search_command *job)
 		 .number = &s->limit, .min = 1},
 		{"offset", 0, "N", "skip the first N results",
 		 .number = &s->offset},
+		{0},
+	};
+
+	options_add(o, rows, job);
+}
+
+static void add_output_options(struct options *o, struct search_command *job)
+{
+	struct kv_search *s = &job->search;
+	const struct option_row rows[] = {
 		{"count", 'c', NULL, "print the number of matches",
 		 .given = &job->count},
 		{"scores", 's', NULL, "also print the scores",
@@ -314,7 +324,8 @@ int arguments_parse(struct search_command *job, int argc, char **argv)
 
 	if (r != 0)
 		return r;
-	add_options(&o, job);
+	add_query_options(&o, job);
+	add_output_options(&o, job);
 	options_parse(&o, argc, argv);
 	if (buf_failed(&job->summaries))
 		return err_no_memory("the summaries");

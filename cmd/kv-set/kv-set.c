@@ -243,7 +243,7 @@ static void add_write_options(struct job *job)
 	options_add(&job->options, rows, job);
 }
 
-static void add_bulk_options(struct job *job)
+static void add_input_options(struct job *job)
 {
 	struct reader_options *in = &job->input;
 	const struct option_row rows[] = {
@@ -304,6 +304,15 @@ static void add_bulk_options(struct job *job)
 		 .text = &in->strip},
 		{"prefix", 'p', "P", "put P before each key",
 		 .text = &in->prefix},
+		{0},
+	};
+
+	options_add(&job->options, rows, job);
+}
+
+static void add_bulk_options(struct job *job)
+{
+	const struct option_row rows[] = {
 		{"replace", 0, "P", "delete other keys that begin with P",
 		 .text = &job->replace},
 		{"force", 'f', NULL,
@@ -643,6 +652,7 @@ int main(int argc, char **argv)
 
 	program_begin();
 	add_write_options(&job);
+	add_input_options(&job);
 	add_bulk_options(&job);
 	options_add_database(&job.options, &job.database);
 	options_add_client(&job.options, &job.where, NULL);
