@@ -2,6 +2,7 @@
  * holder.c - see holder.h.
  */
 #include "cli/lock/holder.h"
+#include "cli/database.h"
 
 #include "base/parse.h"
 #include "base/process.h"
@@ -272,6 +273,8 @@ static int run(void *arg)
 	static kv *db; /* it outlives this call if the lock is lost */
 	int r = open_store(h, &db), status;
 
+	if (r == 0 && lock->queue != NULL)
+		r = database_check_prefix(db, lock->queue->prefix);
 	if (r == 0)
 		r = identify(h, &holder, &guard);
 	if (r == 0)

@@ -128,6 +128,8 @@ check_prefix() {
 		for prefix in $'\377' $'\377\377' $'\377\377kv:d'; do
 			run -2 kv-mv -p "$prefix" x
 			assert_output --partial 'databases 1 to 15'
+			run -2 kv-queue work --nested "$prefix" true
+			assert_output --partial 'databases 1 to 15'
 			run -2 kv-del -f -p "$prefix"
 			run -2 kv-del -f --db 0 -p "$prefix"
 			run -2 kv-del -f --chunk 9 -p "$prefix"
