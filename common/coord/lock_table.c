@@ -105,6 +105,8 @@ bool locks_execute(struct locks *l, const struct request *req,
 	}
 	if (reply->code == 0 && reply->job.moved)
 		note_dead_letter(l, reply->job.dead);
+	if (reply->job.died)
+		l->deaths_until = 0;
 	if (l->holders != NULL && is_renewal(req, reply) &&
 	    holders_flag(l->holders, req->changes[0].value) == 0)
 		holders_note_renewal(l->holders);

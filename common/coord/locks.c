@@ -263,6 +263,21 @@ static void leave_queue(struct locks *l, uint64_t now,
 	buf_release(&d.after);
 }
 
+/* Each worker asks when it ends, and there may be many old dead letters. */
+static void list_deaths(struct locks *l, const struct request *req,
+			coord_reply_fn *fn, void *arg)
+{
+	struct request own = *req;
+	struct reply reply;
+
+	if (l->deaths_until != 0 && req->job.after >= l->deaths_until)
+		own.job.after = UINT64_MAX;
+	locks_execute(l, &own, &reply);
+	if (reply.code == 0 && l->deaths_until == 0)
+		l->deaths_until = reply.version;
+	fn(arg, req, &reply);
+}
+
 void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 		  coord_reply_fn *fn, void *arg)
 {
@@ -277,6 +292,8 @@ void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 		queue_take(l, now_ms, req, fn, arg);
 	else if (req->op == OP_PUSH)
 		queue_push_delayed(l, now_ms, req, fn, arg);
+	else if (req->op == OP_LOCKS)
+		list_deaths(l, req, fn, arg);
 	else if (req->range.prefix.len != 0)
 		leave_queue(l, now_ms, req, fn, arg);
 	else
@@ -442,6 +459,7 @@ void locks_end(struct locks *l)
 	leases_release(&l->leases);
 	buf_release(&l->load_from);
 	buf_release(&l->states_from);
+	l->deaths_until = 0;
 	l->states_known = l->stalled = false;
 	l->known = l->loading = l->loaded = l->backlog = false;
 }

@@ -63,6 +63,8 @@ struct locks {
 	uint64_t requests;		     /* so far */
 	size_t budget; /* work that this call may still do */
 	uint64_t look_ms;
+	/* No dead worker's job was given up after this version; 0: unknown. */
+	uint64_t deaths_until;
 	/* Hashes of the last holders that were refused a damaged lock. */
 	uint32_t refused[LOCKS_REFUSED_MAX];
 	uint64_t refusals;
@@ -77,6 +79,7 @@ static inline bool locks_take(const struct request *req)
 {
 	return req->op == OP_LOCK || req->op == OP_UNLOCK ||
 	       req->op == OP_TAKE ||
+	       (req->op == OP_LOCKS && req->job.action == JOB_DEATHS) ||
 	       (request_is_delayed(req) && req->nchanges <= LOCKS_PUSH_MAX);
 }
 
@@ -101,6 +104,7 @@ static inline void locks_reload(struct locks *l)
 {
 	l->damaged = true;
 	l->states_known = false;
+	l->deaths_until = 0;
 }
 
 /* Several times a second: frees locks whose time is over. */

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define SOURCES 3u
 #define FACTS_MAX 96u /* bytes of a value, without the lock */
@@ -60,7 +61,7 @@ static struct slice join(struct txn *t, struct slice a, struct slice b)
 
 /* Adds the first names of the range below a system prefix, or below "". */
 static int collect(struct names *names, const char *space,
-		   const struct range *wanted, size_t limit)
+		   const struct range *wanted, size_t limit, txn_scan_fn *add)
 {
 	struct txn *t = names->t;
 	const struct slice base = slice_str(space);
@@ -75,7 +76,7 @@ static int collect(struct names *names, const char *space,
 	names->skip = base.len;
 	names->end = names->n + limit;
 	if (r == 0)
-		r = txn_scan(t, &range, slice_of(NULL, 0), add_name, names);
+		r = txn_scan(t, &range, slice_of(NULL, 0), add, names);
 	return r != 0 ? r : t->failed;
 }
 
@@ -140,37 +141,108 @@ static size_t examine(struct txn *t, struct slice name, struct item *item)
 	return job.value.len;
 }
 
-/* For JOB_RESULTS and JOB_DEATHS. Damaged state names no key. */
-static void add_related_key(struct txn *t, const struct request *req,
-			    struct item *item)
+/* Damaged state counts as none. */
+static struct job_state read_state(struct txn *t, struct slice name)
 {
 	struct job_state s;
 
-	if (!job_state_read(t, item->key, &s) && t->failed == KV_EDAMAGED)
+	if (!job_state_read(t, name, &s) && t->failed == KV_EDAMAGED)
 		t->failed = 0;
-	item->value = slice_str("");
-	if (req->job.action == JOB_RESULTS) {
-		if (s.result.len != 0)
-			item->value = s.result;
-	} else if (s.attempts == 0 && s.dead.len != 0 &&
-		   may_see(req->rights, s.dead)) {
-		item->value = s.dead;
-		item->version = floor_token(t, s.version);
-	}
+	return s;
 }
+
+static size_t page_limit(const struct range *range)
+{
+	return range->limit != 0 && range->limit < JOB_LIST_PAGE
+		       ? (size_t)range->limit
+		       : JOB_LIST_PAGE;
+}
+
+/* ---- dead letters whose worker died ---- */
+
+struct recent {
+	struct names names; /* first, for collect() */
+	uint64_t after;
+	struct reply *reply;
+};
+
+static bool add_if_recent(void *arg, struct slice key)
+{
+	struct recent *x = arg;
+	struct names *names = &x->names;
+	struct slice name = slice_from(key, names->skip);
+	struct item state;
+
+	if (!may_see(names->rights, name))
+		return true;
+	if (x->reply->count == names->end) {
+		x->reply->cursor = txn_copy(names->t, name);
+		return false;
+	}
+	txn_here(names->t, &state);
+	x->reply->count++;
+	x->reply->version = MAX(x->reply->version, state.version);
+	if (state.version > x->after)
+		names->list[names->n++] = txn_copy(names->t, name);
+	return names->t->failed == 0;
+}
+
+/* Ceph has no version that bounds all, so there the states give one. */
+static int list_deaths(struct txn *t, const struct request *req,
+		       struct reply *reply)
+{
+	size_t limit = page_limit(&req->range), read = 0;
+	struct slice *list = txn_alloc(t, limit * sizeof(*list));
+	struct recent x = {
+		.names = {.t = t, .rights = req->rights, .list = list},
+		.after = req->job.after,
+		.reply = reply};
+	struct txn_stats stats;
+	int r;
+
+	txn_stats(t, &stats);
+	reply->version = stats.in_ceph ? 0 : stats.version;
+	if (!stats.in_ceph && req->job.after >= stats.version)
+		return 0;
+	reply->items = txn_alloc(t, limit * sizeof(*reply->items));
+	if (list == NULL || reply->items == NULL)
+		return txn_no_memory();
+	r = collect(&x.names, JOB_KEY_PREFIX, &req->range, limit,
+		    add_if_recent);
+	for (size_t i = 0; r == 0 && i < x.names.n; i++) {
+		struct job_state s;
+
+		if (read >= READ_MAX) {
+			reply->cursor = list[i];
+			break;
+		}
+		s = read_state(t, list[i]);
+		read += s.dead.len + s.result.len;
+		if (s.attempts == 0 && s.dead.len != 0 &&
+		    may_see(req->rights, s.dead))
+			reply->items[reply->nitems++] =
+				(struct item){.key = list[i],
+					      .value = s.dead,
+					      .version = s.version,
+					      .found = true};
+		r = t->failed;
+	}
+	return r;
+}
+
+/* ---- all names ---- */
 
 static int by_name(const void *a, const void *b)
 {
 	return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-int job_list(struct txn *t, const struct request *req, struct reply *reply)
+static int list_names(struct txn *t, const struct request *req,
+		      struct reply *reply)
 {
 	const struct range *range = &req->range;
 	bool full = req->job.action == JOB_LIST;
-	size_t limit = range->limit != 0 && range->limit < JOB_LIST_PAGE
-			       ? (size_t)range->limit
-			       : JOB_LIST_PAGE;
+	size_t limit = page_limit(range);
 	struct names names = {
 		.t = t,
 		.rights = req->rights,
@@ -182,11 +254,11 @@ int job_list(struct txn *t, const struct request *req, struct reply *reply)
 
 	if (names.list == NULL || items == NULL)
 		return txn_no_memory();
-	r = collect(&names, JOB_KEY_PREFIX, range, limit);
+	r = collect(&names, JOB_KEY_PREFIX, range, limit, add_name);
 	if (r == 0 && full)
-		r = collect(&names, LOCK_KEY_PREFIX, range, limit);
+		r = collect(&names, LOCK_KEY_PREFIX, range, limit, add_name);
 	if (r == 0 && full && range->prefix.len != 0)
-		r = collect(&names, "", range, limit);
+		r = collect(&names, "", range, limit, add_name);
 	if (r != 0)
 		return r;
 	qsort(names.list, names.n, sizeof(*names.list), by_name);
@@ -199,13 +271,21 @@ int job_list(struct txn *t, const struct request *req, struct reply *reply)
 		items[n] = (struct item){.key = names.list[i], .found = true};
 		if (full) {
 			read += examine(t, names.list[i], &items[n]);
-		} else if (req->job.action != JOB_NAMES) {
-			add_related_key(t, req, &items[n]);
-			read += items[n].value.len;
+		} else if (req->job.action == JOB_RESULTS) {
+			struct slice key = read_state(t, names.list[i]).result;
+
+			items[n].value = key.len != 0 ? key : slice_str("");
+			read += key.len;
 		}
 		n++;
 	}
 	reply->items = items;
 	reply->nitems = n;
 	return t->failed;
+}
+
+int job_list(struct txn *t, const struct request *req, struct reply *reply)
+{
+	return req->job.action == JOB_DEATHS ? list_deaths(t, req, reply)
+					     : list_names(t, req, reply);
 }

@@ -289,6 +289,7 @@ static int give_up(struct txn *t, const struct request *req,
 	int r;
 
 	out->moved = true;
+	out->died = s->last == JOB_DIED;
 	r = job_store_result(t, req, s, job, lock);
 	return r != 0 ? r : job_move(t, job->key, s, job, &out->dead);
 }

@@ -284,7 +284,7 @@ enum job_action {
 	JOB_LIST,    /* OP_LOCKS: locks and jobs, with their states */
 	JOB_NAMES,   /* OP_LOCKS: the names of the jobs that have state */
 	JOB_RESULTS, /* OP_LOCKS: those, each with the key of its result */
-	JOB_DEATHS,  /* OP_LOCKS: those, and which job's worker died */
+	JOB_DEATHS,  /* OP_LOCKS: dead letters whose worker died */
 	JOB_PEEK,    /* OP_TAKE: pass locked jobs, and take none */
 	JOB_PURGE,   /* OP_UNLOCK: only delete the job's state if it is stale */
 	JOB_END_HOLD, /* OP_UNLOCK: only if the lock is a hold */
@@ -315,7 +315,10 @@ struct job_options {
 	bool lenient;	  /* it met damage that does not heal; see ops/lock.c */
 	bool found_dead;  /* it may have died as soon as it had the lock */
 	bool unconfirmed; /* its holder may never have received the job */
-	uint64_t stamp;	  /* unlock in Ceph: only if the lock has it; 0: any */
+	union {
+		uint64_t stamp; /* unlock in Ceph: the lock's; 0: any */
+		uint64_t after; /* JOB_DEATHS: only those of later versions */
+	};
 };
 
 /* What a push, take or unlock has left of a job, for the coordinator. */
@@ -327,6 +330,7 @@ struct job_outcome {
 	bool is_gone;	    /* a purge or a failure: the job has been deleted */
 	bool wants_renewal; /* a take: to confirm that the job has arrived */
 	bool moved; /* to its dead-letter key; with an error: that was tried */
+	bool died;  /* ... because its worker died */
 	struct slice dead; /* that key; only until the next request */
 };
 
@@ -566,7 +570,7 @@ struct reply {
 		struct slice made;
 		/* of a command: see txn.messages */
 		struct slice messages;
-		struct { /* get, mget, scan, follow */
+		struct { /* get, mget, scan, follow, locks */
 			struct slice
 				cursor; /* where to go on; empty at the end */
 			bool keys_only; /* values are absent */

@@ -17,6 +17,8 @@
 #include "txn/range.h"
 #include "types/part.h"
 
+#include <sys/param.h>
+
 /* Dead letters that may be listed for each ms of work, to take a tenth of it.
  */
 #define LISTED_PER_MS 20u
@@ -29,57 +31,65 @@ static bool has_job(const struct client_queue *q, struct slice key)
 
 /* ---- the jobs of dead workers ---- */
 
-static bool is_new(const struct deaths *d, const struct item *letter)
-{
-	return letter->version > d->earlier &&
-	       slice_has_prefix(letter->value, d->queue->prefix) &&
-	       has_job(d->queue, letter->value);
-}
+enum purpose { REMEMBER, FIND, ANNOUNCE };
 
-static int remember(void *arg, const struct item *jobs, size_t n)
-{
-	struct deaths *d = arg;
-
-	for (size_t i = 0; i < n; i++)
-		if (is_new(d, &jobs[i]))
-			d->earlier = jobs[i].version;
-	return 0;
-}
-
-static int compare(void *arg, const struct item *jobs, size_t n)
-{
-	struct deaths *d = arg;
-
-	for (size_t i = 0; i < n; i++)
-		d->found |= is_new(d, &jobs[i]);
-	d->listed += n;
-	return 0;
-}
-
-static int announce(void *arg, const struct item *jobs, size_t n)
+static void note_death(struct deaths *d, const struct item *letter,
+		       enum purpose purpose)
 {
 	char key[KEY_TEXT_MAX];
 
-	for (size_t i = 0; i < n; i++) {
-		if (!is_new(arg, &jobs[i]))
-			continue;
-		err_set(0, "a job's worker died: moved to '%s'",
-			key_text(jobs[i].key, key));
-		program_complain();
+	if (!slice_has_prefix(letter->value, d->queue->prefix) ||
+	    !has_job(d->queue, letter->value))
+		return;
+	d->found = true;
+	if (purpose != ANNOUNCE)
+		return;
+	err_set(0, "a job's worker died: moved to '%s'",
+		key_text(letter->key, key));
+	program_complain();
+}
+
+static int walk(struct deaths *d, kv *db, enum purpose purpose)
+{
+	struct request req = {
+		.op = OP_LOCKS,
+		.range.prefix = d->queue->dead,
+		.job = {.action = JOB_DEATHS,
+			.after = purpose == REMEMBER ? UINT64_MAX : d->earlier},
+	};
+	struct buf from = {0};
+	struct reply reply;
+	int r;
+
+	d->listed = 0;
+	while ((r = client_ask(db, &req, &reply)) == 0) {
+		for (size_t i = 0; i < reply.nitems; i++)
+			note_death(d, &reply.items[i], purpose);
+		d->listed += reply.count;
+		if (purpose == REMEMBER)
+			d->earlier = MAX(d->earlier, reply.version);
+		buf_clear(&from);
+		buf_append_slice(&from, reply.cursor);
+		if (buf_failed(&from))
+			r = err_no_memory("a key");
+		if (r != 0 || reply.cursor.len == 0)
+			break;
+		req.range.from = buf_slice(&from);
 	}
-	return compare(arg, jobs, n);
+	buf_release(&from);
+	return r;
 }
 
 /* If a server does not know the request, a later one's deaths cannot be told
  * from earlier ones, so none counts. */
 static int list_dead(struct deaths *d, const struct kv_options *where,
-		     job_page_fn *fn)
+		     enum purpose purpose)
 {
 	kv *db = NULL;
 	int r = kv_open(&db, where);
 
 	if (r == 0)
-		r = lock_walk_jobs(db, JOB_DEATHS, d->queue->dead, fn, d);
+		r = walk(d, db, purpose);
 	kv_close(db);
 	if (r != KV_EDATA)
 		return r;
@@ -100,9 +110,9 @@ int deaths_begin(struct deaths *d, const struct each *each)
 	files.server_only = files.create = false;
 	files.read_only = true;
 	if (open_named_dir(&files) != NULL)
-		r = list_dead(d, &files, remember);
+		r = list_dead(d, &files, REMEMBER);
 	if (client_is_transient(r))
-		r = list_dead(d, each->where, remember);
+		r = list_dead(d, each->where, REMEMBER);
 	return client_is_transient(r) ? KV_EUNREACHABLE : 0;
 }
 
@@ -112,9 +122,8 @@ bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)
 
 	if (d->queue->dead.len == 0 || lock_clock_ms() < d->next_ms)
 		return false;
-	d->listed = 0;
 	client_set_timeout(db, (unsigned)timeout_ms);
-	(void)lock_walk_jobs(db, JOB_DEATHS, d->queue->dead, compare, d);
+	(void)walk(d, db, FIND);
 	client_set_timeout(db, usual_ms);
 	d->next_ms = lock_clock_ms() + (d->listed / LISTED_PER_MS);
 	return d->found;
@@ -122,7 +131,7 @@ bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)
 
 int deaths_report(struct deaths *d, const struct kv_options *where)
 {
-	return d->queue->dead.len != 0 ? list_dead(d, where, announce) : 0;
+	return d->queue->dead.len != 0 ? list_dead(d, where, ANNOUNCE) : 0;
 }
 
 /* ---- the keys of other queues ---- */

@@ -241,6 +241,8 @@ static void write_job(struct buf *out, const struct job_options *job)
 		buf_printf(out, ",\"status\":%u", job->status);
 	if (job->end == JOB_DIED || job->action == JOB_DEATHS)
 		LITERAL(out, ",\"died\":true");
+	if (job->action == JOB_DEATHS)
+		buf_printf(out, ",\"after\":\"%" PRIu64 "\"", job->after);
 	if (job->action == JOB_END_HOLD)
 		LITERAL(out, ",\"hold\":true");
 	if (job->action == JOB_LIST)

@@ -266,6 +266,19 @@ static int read_number(const struct answer *a, enum json_field field)
 	return code ? code : json_field_count(&a->f, field, &a->reply->count);
 }
 
+static int read_locks(struct answer *a)
+{
+	struct reply *r = a->reply;
+	int code = json_field_count(&a->f, FIELD_COUNT, &r->count);
+
+	if (code == 0)
+		code = json_field_version(&a->f, FIELD_VERSION, &r->version);
+	if (code == 0)
+		code = json_field_bytes(&a->f, FIELD_FROM, SIZE_MAX,
+					&r->cursor);
+	return code ? code : read_items(a, FIELD_ITEMS);
+}
+
 static int read_floor(const struct answer *a)
 {
 	int code = demand(&a->f, FIELD_BIT(FIELD_VALUE));
@@ -417,6 +430,7 @@ static int read_answer(struct answer *a)
 		code = read_number(a, FIELD_STORED);
 		break;
 	case OP_LOCKS:
+		return read_locks(a);
 	case OP_SCAN:
 		code = json_field_bytes(&a->f, FIELD_CURSOR, SIZE_MAX,
 					&r->cursor);

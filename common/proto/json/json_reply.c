@@ -107,7 +107,7 @@ static void write_mget(struct buf *out, const struct reply *r, uint64_t now_ms)
 	buf_append_char(out, ']');
 }
 
-static void write_scan(struct buf *out, const struct reply *r, uint64_t now_ms)
+static void write_items(struct buf *out, const struct reply *r, uint64_t now_ms)
 {
 	LITERAL(out, ",\"items\":[");
 	for (size_t i = 0; i < r->nitems; i++) {
@@ -121,6 +121,11 @@ static void write_scan(struct buf *out, const struct reply *r, uint64_t now_ms)
 		buf_append_char(out, '}');
 	}
 	buf_append_char(out, ']');
+}
+
+static void write_scan(struct buf *out, const struct reply *r, uint64_t now_ms)
+{
+	write_items(out, r, now_ms);
 	if (r->cursor.len != 0) {
 		LITERAL(out, ",\"cursor\":");
 		json_write_string(out, r->cursor);
@@ -153,10 +158,30 @@ static void write_version(struct buf *out, const struct reply *r)
 	json_write_version(out, "version", r->version);
 }
 
+static void write_count(struct buf *out, const char *name, uint64_t count)
+{
+	LITERAL(out, ",\"");
+	buf_append_str(out, name);
+	LITERAL(out, "\":");
+	buf_append_u64(out, count);
+}
+
+/* Only a list of deaths has a version. */
+static void write_locks(struct buf *out, const struct reply *r, uint64_t now_ms)
+{
+	write_items(out, r, now_ms);
+	if (r->version != 0)
+		write_count(out, "count", r->count);
+	write_version(out, r);
+	if (r->cursor.len == 0)
+		return;
+	buf_append_char(out, ',');
+	json_write_bytes(out, "from", r->cursor);
+}
+
 static void write_deleted(struct buf *out, const struct reply *r)
 {
-	LITERAL(out, ",\"deleted\":");
-	buf_append_u64(out, r->count);
+	write_count(out, "deleted", r->count);
 	write_version(out, r);
 	if (r->op == OP_UNLOCK && r->made.len != 0) {
 		buf_append_char(out, ',');
@@ -175,6 +200,16 @@ static void write_change(struct buf *out, const struct reply *r,
 		return;
 	LITERAL(out, ",\"committed_ms\":");
 	buf_append_u64(out, r->committed_ms);
+}
+
+static void write_pong(struct buf *out, const struct reply *r)
+{
+	if (r->ninfo != 0)
+		write_info(out, r);
+	if (r->version == 0)
+		return;
+	buf_append_char(out, ',');
+	json_write_version(out, "at", r->version);
 }
 
 static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
@@ -209,8 +244,7 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 		write_version(out, r);
 		break;
 	case OP_APPEND:
-		LITERAL(out, ",\"length\":");
-		buf_append_u64(out, r->count);
+		write_count(out, "length", r->count);
 		write_version(out, r);
 		break;
 	case OP_TOUCH:
@@ -224,21 +258,17 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 		break;
 	case OP_RENAME:
 	case OP_BULK_SET:
-		LITERAL(out, ",\"stored\":");
-		buf_append_u64(out, r->count);
+		write_count(out, "stored", r->count);
 		write_version(out, r);
 		break;
 	case OP_LOCKS:
+		write_locks(out, r, now_ms);
+		break;
 	case OP_SCAN:
 		write_scan(out, r, now_ms);
 		break;
 	case OP_PING:
-		if (r->ninfo != 0)
-			write_info(out, r);
-		if (r->version == 0)
-			break;
-		buf_append_char(out, ',');
-		json_write_version(out, "at", r->version);
+		write_pong(out, r);
 		break;
 	case OP_FOLLOW:
 		write_change(out, r, now_ms);
@@ -248,8 +278,7 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 		json_write_version(out, "value", r->count);
 		break;
 	case OP_COUNT:
-		LITERAL(out, ",\"count\":");
-		buf_append_u64(out, r->count);
+		write_count(out, "count", r->count);
 		break;
 	case OP_SEARCH_FULL_TEXT:
 	case OP_SEARCH_EMBEDDING:

@@ -551,6 +551,11 @@ static int read_locks(struct parse *p)
 	if (code == 0 && jobs + results + died > 1)
 		code = err_set(KV_EDATA, "'jobs', 'results' and 'died' are "
 					 "mutually exclusive");
+	if (code == 0 && !died && json_field_given(&p->f, FIELD_AFTER))
+		code = err_set(KV_EDATA, "'after' needs 'died'");
+	if (code == 0)
+		code = json_field_version(&p->f, FIELD_AFTER,
+					  &p->req->job.after);
 	p->req->job.action = jobs      ? JOB_LIST
 			     : results ? JOB_RESULTS
 			     : died    ? JOB_DEATHS
@@ -674,7 +679,7 @@ static const struct op_rule {
 	{OP("locks"),
 	 PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT) |
 		 FIELD_BIT(FIELD_JOBS) | FIELD_BIT(FIELD_RESULTS) |
-		 FIELD_BIT(FIELD_DIED) | STALE,
+		 FIELD_BIT(FIELD_DIED) | FIELD_BIT(FIELD_AFTER) | STALE,
 	 0, read_locks, OP_LOCKS, 0},
 	{OP("floor"), STALE, 0, NULL, OP_FLOOR, 0},
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,

@@ -629,11 +629,39 @@ kill_in_job() {
 	eventually exists failed:1
 	eventually exists failed:2
 	run -1 kv-queue work --tries 1 --dead failed: mail: false
-	assert_equal "$(talk "$list" | jq -c '[.items[].value]')" '["mail:1","sms:2",""]'
+	assert_equal "$(talk "$list" | jq -c '[.items[].value]')" '["mail:1","sms:2"]'
 	run -0 send_lines "127.0.0.1:$port" "{\"op\":\"auth\",\"token\":\"$(cat token)\"}" "$list"
-	assert_equal "$(jq -c '[.items[].value]' <<<"${lines[1]}")" '["mail:1","",""]'
+	assert_equal "$(jq -c '[.items[].value]' <<<"${lines[1]}")" '["mail:1"]'
 	run -0 talk '{"op":"locks","jobs":true,"died":true}'
 	assert_output --partial 'mutually exclusive'
+	run -0 talk '{"op":"locks","after":"1"}'
+	assert_output --partial "'after' needs 'died'"
+}
+
+# deaths_after VERSION - the first page of the deaths in q:.
+deaths_after() {
+	talk '{"op":"locks","prefix":"dead:q:","died":true,"after":"'"$1"'"}'
+}
+
+@test "old dead letters are examined only after a death, in pages" {
+	unset KV_DIR
+	start_server
+	seq 1001 | kv-queue add --lines --delay 1h dead:q: >/dev/null
+	version=$(deaths_after 0 | jq -r .version)
+	kv-set q:a x
+	run -1 kv-queue work --tries 1 q: false
+	assert_equal "$(deaths_after "$version" | jq -c '[.count, .items]')" '[0,[]]'
+
+	kv-set q:b x
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kv-set q:c x
+	kill_in_job --tries 1 q:
+	eventually exists dead:q:c
+	assert_equal "$(deaths_after "$version" | jq -c '[.count, .items, has("from")]')" '[1000,[],true]'
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:q:c'"
 }
 
 @test "a second death is reported although its dead letter has the key of the first" {
