@@ -242,3 +242,30 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	run -1 kv-lock -d t -n "$(kv-queue list '{r}:' | cut -f1)" true
 	assert_output --partial 'backoff of 3600 s'
 }
+
+# die_in JOB - a worker at the second front end is killed while it runs it.
+die_in() {
+	kv-set "$1" x
+	kv-queue work -d t --lease 1 --tries 1 '{q}:' sh -c 'echo >held; exec sleep 600' 3>&- &
+	servers+=("$!")
+	await_fifo held
+	kill -KILL "${servers[-1]}"
+	eventually kv-get "dead:$1"
+}
+
+@test "a worker reports a death at another front end, but no earlier one" {
+	start_two
+	for _ in 1 2 3 4 5; do
+		seq 201 | kv-queue add --lines --delay 1h 'dead:{q}:' >/dev/null
+	done
+	die_in '{q}:old'
+	kv-set '{q}:a' x
+	kv-queue work --tries 1 '{q}:' sh -c 'echo >held; read -r _ <go' 2>err 3>&- &
+	worker=$!
+	servers+=("$worker")
+	await_fifo held
+	die_in '{q}:new'
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:{q}:new'"
+}
