@@ -255,6 +255,24 @@ static void add_minute(struct condition *c, struct slice key)
 	add(&c->undecided, (struct key_span){key, extend(c, key, ";", 1)});
 }
 
+/* An import leaves empty cells and placeholders out of a column of numbers or
+ * dates, so finding none there proves nothing. But null is a JSON value. */
+static void suspect_left_out(struct condition *c)
+{
+	struct key_spans *own;
+
+	if (slice_eq(c->operand, slice_str("null")))
+		return;
+	own = suspect(c, SUSPECT_NOTATION,
+		      types_from(SCALAR_NEGATIVE, SCALAR_TIME));
+	if (c->operand.len != 0) {
+		add(own, types_from(SCALAR_BLANK, SCALAR_BLANK));
+		return;
+	}
+	add(own, types_from(SCALAR_FIGURE, SCALAR_STRING));
+	add(own, c->met.list[0]);
+}
+
 /* The spans are added in their order. */
 static void make_equality(struct condition *c, const struct meanings *m)
 {
@@ -268,13 +286,6 @@ static void make_equality(struct condition *c, const struct meanings *m)
 
 	if (c->is_quoted || c->operand.len == 0) {
 		add(&c->met, only(c, m->string));
-		if (c->operand.len == 0) { /* an import leaves such cells out */
-			struct key_spans *own =
-				suspect(c, SUSPECT_NOTATION, converted);
-
-			add(own, types_from(SCALAR_FIGURE, SCALAR_STRING));
-			add(own, c->met.list[0]);
-		}
 		return;
 	}
 	if (scalar_of_name(&c->keys, c->operand))
@@ -424,6 +435,8 @@ int condition_init(struct condition *c, const struct scope *s,
 		make_range(c, &m);
 	else
 		make_equality(c, &m);
+	if (c->op == WHERE_EQ && c->type == SCALAR_BLANK)
+		suspect_left_out(c);
 	if (c->op == WHERE_NE)
 		invert(&c->met);
 	return 0;
@@ -733,10 +746,12 @@ static const char *explain(const struct condition *c, enum suspicion kind)
 				 "trailing zeros, like versions; match "
 				 "versions with ~, or write an amount with "
 				 "three decimals";
-	if (c->operand.len == 0)
-		return "empty cells among numbers or dates are not stored; "
-		       "write ! and the member's name to find where it is "
-		       "missing";
+	if (c->type == SCALAR_BLANK)
+		return "an import leaves out empty cells and placeholders "
+		       "among "
+		       "numbers or dates; write ! and the member's name to "
+		       "find "
+		       "where it is missing, or match the text with ~";
 	if (c->type == SCALAR_TIME)
 		return "the member has numbers, and no dates";
 	return c->type == SCALAR_FIGURE

@@ -252,6 +252,21 @@ check_notations() {
 	prints o:1 -w x=
 	prints 'o:1 o:3 o:4' -w '!x'
 	refuses 'empty cells' -c -w 'y=""'
+	kv-set --bulk --format csv -p o: --replace o: <<<$'x,land\n1,NA\nN/A,US\n3,US\n4,FR'
+	kv-set o:5 '{"x":"unknown"}'
+	for placeholder in N/A '"N/A"' - NULL; do
+		refuses placeholders -c -w "x=$placeholder"
+	done
+	prints 1 -c -w '!x'
+	prints 4 -c -w 'x!=N/A'
+	prints 0 -c -w x=null
+	prints 0 -c -w 'x~N/A'
+	prints 1 -c -w land=NA
+	prints 0 -c -w land=N/A
+	kv-set o:6 '{"x":"N/A"}'
+	prints o:6 -w x=N/A
+	prints 0 -c -w x=-
+	prints 0 -c -w land=US -w x=N/A
 }
 
 @test "a year, a version, a minute and the empty string find no other values" {
