@@ -2,10 +2,10 @@
  * holder.c - see holder.h.
  */
 #include "cli/lock/holder.h"
-#include "cli/database.h"
 
 #include "base/parse.h"
 #include "base/process.h"
+#include "cli/database.h"
 #include "cli/program.h"
 #include "cli/terminal.h"
 #include "client/autostart.h"

@@ -20,10 +20,10 @@
 /* Its term is so much higher than elections make it between a copy and the day
  * that it is needed: IDs are made of terms, and none may be given out twice. */
 #define SURVIVOR_TERMS 1024u
-#define SURVIVOR_ADVICE                                                 \
-	"has data from before 'kv-serve --survivor', maybe with newer " \
-	"writes: "                                                      \
-	"keep its directory, and run 'kv-cluster status' with all addresses"
+#define SURVIVOR_ADVICE                                                     \
+	"has data from before 'kv-serve --survivor', maybe with newer "     \
+	"writes: keep its directory, and run 'kv-cluster status' with all " \
+	"addresses"
 
 /* The members as of an entry of the log. */
 struct members_at {
