@@ -287,6 +287,17 @@ void archive_abort(struct archive *a, struct volume *v)
 	volume_release(v);
 }
 
+void archive_adopt(const struct archive *a, const char *path)
+{
+	char *last = a->count != 0 && a->fs == fs_posix()
+			     ? archive_path(a, a->members[a->count - 1], "")
+			     : NULL;
+
+	if (last != NULL)
+		fs_copy_owner(path, last);
+	free(last);
+}
+
 /* Names a file that is complete and synced, or aborts it. */
 static int publish(struct archive *a, struct volume *v, struct archive_member m)
 {
@@ -294,6 +305,7 @@ static int publish(struct archive *a, struct volume *v, struct archive_member m)
 	int r = path != NULL ? 0 : backup_no_memory();
 
 	if (r == 0) {
+		archive_adopt(a, v->pack->path);
 		r = fs_rename(a->fs, v->pack->path, path);
 		if (r != 0)
 			r = err_sys(-r, "cannot create '%s'", path);

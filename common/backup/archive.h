@@ -66,6 +66,10 @@ MUST_CHECK int archive_begin(struct archive *a, const struct summary *s,
 MUST_CHECK int archive_commit(struct archive *a, struct volume *v);
 void archive_abort(struct archive *a, struct volume *v);
 
+/* Gives a new file the owner of the last backup, so that a run as root does not
+ * lock that user out. */
+void archive_adopt(const struct archive *a, const char *path);
+
 /* Writes what the merger has into a base that was begun, and counts its
  * entries and lost values in the summary. */
 MUST_CHECK int archive_fill_base(struct volume *v, struct merger *m);

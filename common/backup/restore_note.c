@@ -85,7 +85,10 @@ int restore_note_write(const struct archive *a, const struct restore_note *note)
 	put_le64(bytes + SUM_AT, XXH3_64bits(bytes, SUM_AT));
 	path_of(a, note->store, path);
 	r = fs_replace(a->fs, a->dir, path, bytes, sizeof(bytes));
-	return r == 0 ? 0 : err_sys(-r, "cannot write '%s'", path);
+	if (r != 0)
+		return err_sys(-r, "cannot write '%s'", path);
+	archive_adopt(a, path);
+	return 0;
 }
 
 int restore_note_remove(const struct archive *a, uint64_t store)

@@ -489,19 +489,39 @@ int fs_open_log(const char *path)
 	return fd;
 }
 
+/* Another owner of the directory may have put a link to some file of ours
+ * there: that one is not new. */
+static bool is_our_new_file(int fd)
+{
+	struct stat st;
+
+	return fd >= 0 && fstat(fd, &st) == 0 && st.st_uid == geteuid() &&
+	       st.st_nlink == 1;
+}
+
 void fs_adopt(const char *path)
 {
 	int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	int dir = open_parent(path);
-	struct stat st;
 
-	/* Another owner of the directory may have put a link to some file of
-	 * ours there: that one is not new. */
-	if (dir >= 0 && fd >= 0 && fstat(fd, &st) == 0 &&
-	    st.st_uid == geteuid() && st.st_nlink == 1)
+	if (dir >= 0 && is_our_new_file(fd))
 		inherit(dir, fd);
 	if (dir >= 0)
 		close(dir);
+	if (fd >= 0)
+		close(fd);
+}
+
+void fs_copy_owner(const char *path, const char *model)
+{
+	struct stat st;
+	int fd;
+
+	if (geteuid() != 0 || lstat(model, &st) != 0 || st.st_uid == 0)
+		return;
+	fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	if (is_our_new_file(fd))
+		(void)!fchownat(fd, "", st.st_uid, st.st_gid, AT_EMPTY_PATH);
 	if (fd >= 0)
 		close(fd);
 }

@@ -296,6 +296,9 @@ MUST_CHECK int fs_open_log(const char *path);
  * if it is new and ours, what a new file in a locked directory takes. */
 void fs_adopt(const char *path);
 
+/* As root, gives a new file of ours the owner and group of `model`. */
+void fs_copy_owner(const char *path, const char *model);
+
 static inline MUST_CHECK ssize_t file_pread(struct file *f, void *buf,
 					    size_t len, uint64_t off)
 {
