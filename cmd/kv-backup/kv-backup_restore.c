@@ -27,6 +27,7 @@ struct restoration {
 	bool exists, has_keys, has_prefix; /* the store */
 	bool is_own, is_heir;
 	bool is_unknown; /* the user may not learn the store's ID */
+	bool lacks_log;	 /* ... or read its log */
 	bool has_latest; /* that note exists */
 	bool resumes;
 	bool has_note; /* an archive that cannot be written gets none */
@@ -62,7 +63,7 @@ static int examine_store(struct restoration *x, bool creates)
 	if (r == 0)
 		r = find_key(db, x->job->prefix, &x->has_prefix);
 	if (r == 0) {
-		r = capture_identify(db, &x->note.store);
+		r = capture_identify(db, &x->note.store, &x->lacks_log);
 		x->is_unknown = r == KV_EPERM;
 		r = x->is_unknown ? 0 : r;
 	}
@@ -304,6 +305,20 @@ static int begin(struct restoration *x)
 	return r == 0 && x->exists ? resume(x) : r;
 }
 
+/* A full backup adds no earlier state, and its gap would keep others from
+ * adding one. So it is not taken for a restore that must fail. */
+static int pin_without_log(struct restoration *x)
+{
+	int r = with_timeline(x, pin);
+
+	if (r != KV_EDATA || err_cause() != CAUSE_NOT_ARCHIVED)
+		return r;
+	return err_set(r,
+		       "%s; only a backup by an admin or a user with just 'r:' "
+		       "can add it",
+		       err_text());
+}
+
 /* A store in Ceph that was created again has the ID of the old one. */
 static int save_present(struct restoration *x)
 {
@@ -351,6 +366,9 @@ static int prepare(struct restoration *x)
 {
 	int r = begin(x);
 
+	if (r == 0 && x->is_own && x->lacks_log &&
+	    x->job->at.kind != MOMENT_LATEST)
+		r = pin_without_log(x);
 	if (r == 0 && x->is_own)
 		r = save_present(x);
 	if (r == 0 && !x->is_own && x->has_keys && !x->resumes &&

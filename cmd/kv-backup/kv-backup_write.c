@@ -142,7 +142,8 @@ static int find_heir(const struct job *job, const struct archive *a,
 	if (!restore_notes_have_heir(a))
 		return 0;
 	r = kv_open(&db, &job->where);
-	if (r == 0 && (r = capture_identify(db, &id)) == KV_EPERM)
+	if (r == 0 &&
+	    (r = capture_identify(db, &id, &(bool){false})) == KV_EPERM)
 		r = 0;
 	kv_close(db);
 	if (r == 0 && restore_note_is_heir(a, id))

@@ -637,15 +637,15 @@ static int note_id(void *id, const struct feed_header *h, struct slice bytes)
 }
 
 /* Any key would do: asking for one reads the least. */
-int capture_identify(kv *db, uint64_t *id)
+int capture_identify(kv *db, uint64_t *id, bool *is_denied)
 {
 	int r = client_feed(db, slice_str("key:00"), 0, note_id, id);
-	bool is_denied = r == KV_EPERM;
 	struct profile profile;
 
+	*is_denied = r == KV_EPERM;
 	if (r != KV_EUSAGE && r != KV_EPERM && r != KV_EDATA)
 		return MIN(r, 0);
 	r = profile_read(db, &profile);
 	*id = profile.id;
-	return r == 0 && is_denied && *id == 0 ? KV_EPERM : r;
+	return r == 0 && *is_denied && *id == 0 ? KV_EPERM : r;
 }

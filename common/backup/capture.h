@@ -33,7 +33,8 @@ struct capture_options {
 MUST_CHECK int capture(struct archive *a, const struct capture_options *o);
 
 /* The ID by which an archive knows the store; 0 if it has none. KV_EPERM, and
- * 0, if the user may not learn it. */
-MUST_CHECK int capture_identify(kv *db, uint64_t *id);
+ * 0, if the user may not learn it. *is_denied: the user may not read the log.
+ */
+MUST_CHECK int capture_identify(kv *db, uint64_t *id, bool *is_denied);
 
 #endif

@@ -322,10 +322,11 @@ static int refuse(const struct timeline *t, const struct archive *a,
 		bound_text(at, t->periods[next - 1].until_ms / 1000,
 			   t->periods[next - 1].to, end);
 	if (next == t->count)
-		return err_set(KV_EDATA,
-			       "cannot restore %s: '%s' ends at %s; back up "
-			       "again, or omit --at for that state",
-			       wanted, a->dir, end);
+		return err_cause_set(
+			CAUSE_NOT_ARCHIVED, KV_EDATA,
+			"cannot restore %s: '%s' ends at %s; back up "
+			"again, or omit --at for that state",
+			wanted, a->dir, end);
 	bound_text(at, t->periods[next].first, t->periods[next].from, start);
 	if (next == 0)
 		return err_set(KV_EDATA, "cannot restore %s: '%s' begins at %s",

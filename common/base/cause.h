@@ -25,9 +25,10 @@ enum cause {
 	CAUSE_NO_SERVER, /* nothing listens at the address */
 	CAUSE_CERT_EXPIRED,
 	CAUSE_NOT_JSON,
-	CAUSE_BAD_ELEMENT, /* of a vector or collection in JSON */
-	CAUSE_OTHER_STORE, /* an archive is not that of this store */
-	CAUSE_NOT_RECORD,  /* a JSON object has other members than a record */
+	CAUSE_BAD_ELEMENT,  /* of a vector or collection in JSON */
+	CAUSE_OTHER_STORE,  /* an archive is not that of this store */
+	CAUSE_NOT_ARCHIVED, /* a state is later than the archive's last */
+	CAUSE_NOT_RECORD,   /* a JSON object has other members than a record */
 };
 
 /* Returns `code`: return err_because(CAUSE_..., err_set(KV_E..., ...)); */

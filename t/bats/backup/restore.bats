@@ -192,6 +192,33 @@ check_heir() {
 
 is_past() { [ "$(date +%s)" -gt "$1" ]; }
 
+@test "a writer's refused restore leaves no gap in a cluster's archive" {
+	local user at
+
+	umask 077
+	for user in 'root admin rw:' 'writer rw:'; do
+		head -c 32 /dev/urandom | base64 >"${user%% *}.token"
+		echo "${user%% *} $(kv-serve --hash-token <"${user%% *}.token") ${user#* }"
+	done >users
+	unset KV_DIR
+	plan_cluster 1
+	start_node n1 --users users
+	export KV_ADDR=127.0.0.1:${ports[n1]} KV_TOKEN_FILE=root.token
+	eventually kv-set a night
+	kv-backup archive
+	kv-set a good
+	kv-backup other
+	at=$(kv-backup --list other | cut -f 5)
+	kv-set a bad
+	KV_TOKEN_FILE=writer.token run -65 kv-backup --restore --at "$at" archive
+	assert_output --partial 'only a backup by an admin'
+	kv-backup --restore --at "$at" archive
+	assert_equal "$(kv-get a)" good
+	kv-set a later
+	KV_TOKEN_FILE=writer.token kv-backup --restore --at "$at" archive
+	assert_equal "$(kv-get a)" good
+}
+
 @test "pruning keeps it also if the restore took a base" {
 	fill
 	cp -a s earlier
