@@ -770,3 +770,72 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 	ended 1 "$worker"
 	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:$key'"
 }
+
+@test "a death that was the last write before a worker started is not new" {
+	unset KV_DIR
+	start_server
+	printf '%s\tx\n' q:a q:b | kv-set --bulk
+	kill_in_job --tries 1 q:
+	eventually exists dead:q:a
+	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	# Only a later death makes the server look at the dead letters.
+	kv-set q:c x
+	kill_in_job --tries 1 q:
+	eventually exists dead:q:c
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:q:c'"
+}
+
+@test "a death is found on the second page of dead letters whose keys are not UTF-8" {
+	local queue=$'q\200:'
+
+	unset KV_DIR
+	start_server
+	seq 1001 | kv-queue add --lines --delay 1h "dead:$queue" >/dev/null
+	kv-set "${queue}a" x
+	worker --tries 1 "$queue" sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	kv-set "${queue}b" x
+	kill_in_job --tries 1 "$queue"
+	eventually exists "dead:${queue}b"
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:q\\200:b'"
+}
+
+@test "a dead letter is neither listed nor counted for a user who may not see it" {
+	local list='{"op":"locks","died":true}'
+
+	unset KV_DIR
+	(umask 077 && head -c 32 /dev/urandom | base64 >token &&
+		echo "worker $(kv-serve --hash-token <token) r:mail: r:failed:" >users)
+	start_server --users users
+	for dead in failed: secret:; do
+		kv-set mail:1 x
+		kill_in_job --tries 1 --dead $dead mail:
+		eventually exists ${dead}1
+	done
+	run -0 send_lines "127.0.0.1:$port" "{\"op\":\"auth\",\"token\":\"$(cat token)\"}" "$list"
+	assert_equal "$(jq -c '[.count, .items[].key]' <<<"${lines[1]}")" '[1,"failed:1"]'
+}
+
+# bats test_tags=full
+@test "a leader that returns reports a death that another leader has found" {
+	unset KV_DIR
+	start_cluster 3
+	export KV_ADDR=127.0.0.1:${ports[n3]}
+	eventually kv-cluster transfer n1
+	kv-set q:a x
+	worker -t 60 --lease 600 --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	await_fifo held
+	eventually kv-cluster transfer n2
+	kv-set q:b x
+	kill_in_job --tries 1 q:
+	eventually exists dead:q:b
+	eventually kv-cluster transfer n1
+	notify_fifo go
+	ended 1 "$worker"
+	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:q:b'"
+}
