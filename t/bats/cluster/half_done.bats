@@ -96,6 +96,24 @@ survive() {
 	check_first
 }
 
+@test "a node that a survivor has left out is not called restored while it is being added" {
+	mode=raft
+	found_as first
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	eventually kv-cluster transfer n1 # its entries are then on its disk
+	for node in n1 n2 n3; do kill_node $node; done
+	kv-serve --survivor -d n1
+	up n1 n2
+	await_info n2 state_code removed
+	kill_node n2
+	await_leader n1
+	run -75 kv-cluster add -t 1 "n2=127.0.0.1:${ports[n2]}"
+	make_secret other # so that the leader cannot erase it
+	spawn_node n2 --members "$members" --secret-file other
+	run -0 kv-cluster status
+	assert_line 'n2: removed'
+}
+
 survive_by_mistake() {
 	local order
 
