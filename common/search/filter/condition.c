@@ -171,7 +171,7 @@ static void add_string(struct condition *c, struct slice key)
 	struct suspect *s = &c->suspects[c->nsuspects - 1];
 
 	add(&s->own, only(c, key));
-	s->own_is_string = true;
+	s->own_form = FORM_STRING;
 }
 
 /* Numbers like 3.05 show that 3.10 and 3.9 are amounts. They must have the same
@@ -255,22 +255,30 @@ static void add_minute(struct condition *c, struct slice key)
 	add(&c->undecided, (struct key_span){key, extend(c, key, ";", 1)});
 }
 
-/* An import leaves empty cells and placeholders out of a column of numbers or
- * dates, so finding none there proves nothing. But null is a JSON value. */
-static void suspect_left_out(struct condition *c)
+/* Among numbers or dates, an import converts cells like 5%, 1.50 or 01/15/2026,
+ * and leaves out empty ones and placeholders. So unless the member has such
+ * text, finding none proves nothing. An unquoted null is a JSON value. */
+static void suspect_import(struct condition *c, const struct meanings *m)
 {
-	struct key_spans *own;
+	struct key_span other = types_from(SCALAR_NEGATIVE, SCALAR_TIME);
+	struct key_span own = types_from(c->type, c->type);
+	struct slice spelling = scalar_spelling(m->string);
 
-	if (slice_eq(c->operand, slice_str("null")))
-		return;
-	own = suspect(c, SUSPECT_NOTATION,
-		      types_from(SCALAR_NEGATIVE, SCALAR_TIME));
-	if (c->operand.len != 0) {
-		add(own, types_from(SCALAR_BLANK, SCALAR_BLANK));
+	if (c->type == SCALAR_BLANK) {
+		if (c->op != WHERE_EQ ||
+		    (!c->is_quoted && slice_eq(c->operand, slice_str("null"))))
+			return;
+	} else if (m->number.from.len != 0) {
+		if (!c->is_quoted || spelling.len == 0 ||
+		    spelling.data[-1] == SPELLING_CODE)
+			return;
+		other = m->number;
+		own = c->met.list[0];
+	} else if (c->type != SCALAR_FIGURE || c->is_time) {
 		return;
 	}
-	add(own, types_from(SCALAR_FIGURE, SCALAR_STRING));
-	add(own, c->met.list[0]);
+	add(suspect(c, SUSPECT_NOTATION, other), own);
+	c->suspects[c->nsuspects - 1].other_form = FORM_CONVERTED;
 }
 
 /* The spans are added in their order. */
@@ -435,8 +443,8 @@ int condition_init(struct condition *c, const struct scope *s,
 		make_range(c, &m);
 	else
 		make_equality(c, &m);
-	if (c->op == WHERE_EQ && c->type == SCALAR_BLANK)
-		suspect_left_out(c);
+	if (c->op == WHERE_EQ || c->op == WHERE_NE)
+		suspect_import(c, &m);
 	if (c->op == WHERE_NE)
 		invert(&c->met);
 	return 0;
@@ -605,14 +613,17 @@ static enum truth test_pattern(const struct condition *c, struct slice json,
 	return matches == (c->op == WHERE_LIKE) ? TRUTH_YES : TRUTH_NO;
 }
 
-static void note_notation(struct condition *c, struct slice key, bool is_string)
+static void note_notation(struct condition *c, struct slice key,
+			  struct slice json)
 {
 	for (size_t i = 0; i < c->nsuspects; i++) {
 		struct suspect *s = &c->suspects[i];
 
-		s->has_own = s->has_own || ((is_string || !s->own_is_string) &&
-					    spans_have(&s->own, key));
-		s->has_other |= span_has(s->other, key);
+		s->has_own =
+			s->has_own || (spans_have(&s->own, key) &&
+				       member_has_form(s->own_form, key, json));
+		s->has_other |= span_has(s->other, key) &&
+				member_has_form(s->other_form, key, json);
 		s->is_acquitted |= span_has(s->acquittal, key);
 	}
 }
@@ -638,7 +649,7 @@ static enum truth test_value(struct condition *c, struct slice json,
 		return TRUTH_NO;
 	key = buf_slice(room);
 	if (!condition_is_settled(c))
-		note_notation(c, key, *json.data == '"');
+		note_notation(c, key, json);
 	if (spans_have(&c->undecided, key))
 		return decide(c, key, json);
 	return spans_have(&c->met, key) ? TRUTH_YES : TRUTH_NO;
@@ -751,16 +762,18 @@ static const char *explain(const struct condition *c, enum suspicion kind)
 		       "among "
 		       "numbers or dates; write ! and the member's name to "
 		       "find "
-		       "where it is missing, or match the text with ~";
+		       "where it is missing, or import it with --type "
+		       "COLUMN=text";
 	if (c->type == SCALAR_TIME)
 		return "the member has numbers, and no dates";
-	return c->type == SCALAR_FIGURE
-		       ? "the member has plain numbers or ISO 8601 dates; "
-			 "write "
-			 "the value so, or quote it to compare text"
-		       : "the member has that number only with other leading "
-			 "zeros; write the value so, or quote it to compare "
-			 "text";
+	if (c->type == SCALAR_FIGURE)
+		return "the member has plain numbers or ISO 8601 dates; write "
+		       "the value so, or import it with --type COLUMN=text";
+	return c->is_quoted ? "the member has that value as a number; leave "
+			      "out the quotes"
+			    : "the member has that number only with other "
+			      "leading zeros; write the value so, or quote it "
+			      "to compare text";
 }
 
 static int check_suspect(const struct condition *c, const struct scope *s,
@@ -775,9 +788,15 @@ static int check_suspect(const struct condition *c, const struct scope *s,
 	if (r == 0 && s->scan == NULL && x->has_own && x->acquittal.to.len != 0)
 		r = sees_span(c, s, x->acquittal, &x->is_acquitted);
 	if (r == 0 && s->scan == NULL && x->has_other && x->has_own &&
-	    x->own_is_string && !x->is_acquitted) {
-		r = member_sees_string(s, c->path, x->own.list[0].from);
+	    x->own_form != FORM_ANY && !x->is_acquitted) {
+		r = member_sees_form(s, c->path, x->own.list[0], x->own_form);
 		x->has_own = r > 0;
+		r = MIN(r, 0);
+	}
+	if (r == 0 && s->scan == NULL && x->has_other && !x->has_own &&
+	    x->other_form != FORM_ANY) {
+		r = member_sees_form(s, c->path, x->other, x->other_form);
+		x->has_other = r > 0;
 		r = MIN(r, 0);
 	}
 	if (r != 0 || !x->has_other || x->is_acquitted ||

@@ -37,8 +37,7 @@ struct suspect {
 	/* The keys in another notation than the operand's, and in its own. */
 	struct key_span other;
 	struct key_spans own;
-	bool own_is_string; /* it is one key, and a JSON number does not count
-			     */
+	enum member_form other_form, own_form; /* the latter needs one span */
 	/* A key in here ends the suspicion. It is empty by default. */
 	struct key_span acquittal;
 	bool has_other, has_own, is_acquitted;

@@ -83,17 +83,18 @@ int member_sees_span(const struct scope *s, uint64_t path, struct key_span span)
 	return r;
 }
 
-struct sought_string {
+struct sought_form {
 	struct visibility v;
 	const struct scope *scope;
 	uint64_t path;
-	struct slice key;
+	struct key_span span;
+	enum member_form form;
 	struct buf room;
 };
 
-static int has_string(void *arg, uint32_t doc)
+static int has_form(void *arg, uint32_t doc)
 {
-	struct sought_string *x = arg;
+	struct sought_form *x = arg;
 	struct json_values *json = x->scope->json;
 	int r;
 
@@ -101,30 +102,41 @@ static int has_string(void *arg, uint32_t doc)
 		return 0;
 	r = member_json(x->scope, hit_of(x->v.part, doc >> 16, doc & 0xffff));
 	while (r == 0 && json_values_find(json, x->path)) {
-		if (*json->text.data != '"')
+		struct slice key;
+
+		if (json_is_container(json->text))
 			continue;
 		x->room.len = 0;
 		scalar_of_json(&x->room, json->text);
-		r = buf_failed(&x->room)
-			    ? no_memory()
-			    : slice_eq(buf_slice(&x->room), x->key);
+		if (buf_failed(&x->room))
+			return no_memory();
+		key = buf_slice(&x->room);
+		r = slice_cmp(key, x->span.from) >= 0 &&
+		    slice_cmp(key, x->span.to) < 0 &&
+		    member_has_form(x->form, key, json->text);
 	}
 	return r;
 }
 
-int member_sees_string(const struct scope *s, uint64_t path, struct slice key)
+int member_sees_form(const struct scope *s, uint64_t path, struct key_span span,
+		     enum member_form form)
 {
-	struct sought_string x = {visibility_of(s), s, path, key, {0}};
+	struct sought_form x = {visibility_of(s), s, path, span, form, {0}};
+	struct value_range range;
 	int r = 0;
 
-	for (; x.v.part < s->nparts && r == 0; x.v.part++) {
-		struct doc_set set = {.part = s->parts[x.v.part]};
+	for (; x.v.part < s->nparts && r == 0; x.v.part++)
+		for (values_open(&range, s->parts[x.v.part], path, span.from,
+				 span.to);
+		     r == 0 && values_remain(&range);
+		     terms_next(&range.cursor)) {
+			struct doc_set set = {.part = s->parts[x.v.part]};
 
-		doc_set_add_term(&set, value_find(set.part, path, key));
-		r = set.failed ? no_memory()
-			       : doc_set_visit(&set, has_string, &x);
-		doc_set_release(&set);
-	}
+			doc_set_add_term(&set, range.cursor.term);
+			r = set.failed ? no_memory()
+				       : doc_set_visit(&set, has_form, &x);
+			doc_set_release(&set);
+		}
 	buf_release(&x.room);
 	return r;
 }

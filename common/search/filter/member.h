@@ -8,6 +8,7 @@
 #include "search/index/values.h"
 #include "search/query/scope.h"
 #include "search/text/json_values.h"
+#include "search/text/scalar.h"
 #include "txn/where.h"
 
 static inline uint64_t member_path(struct where_word path)
@@ -70,10 +71,25 @@ static inline bool key_span_is_point(struct key_span span)
 /* These return 1 if a value that the query may see has that, 0 or an error. */
 MUST_CHECK int member_is_seen(const struct scope *s, uint64_t path);
 MUST_CHECK int member_has_scalar(const struct scope *s, uint64_t path);
-/* These need an index. It does not tell "3.5" from 3.5, so the first reads the
- * documents with that key. */
-MUST_CHECK int member_sees_string(const struct scope *s, uint64_t path,
-				  struct slice key);
+
+/* How a value is written. Its key does not tell "3.5" from 3.5. */
+enum member_form {
+	FORM_ANY,
+	FORM_STRING,
+	FORM_CONVERTED, /* as an import writes numbers and dates */
+};
+
+static inline bool member_has_form(enum member_form form, struct slice key,
+				   struct slice json)
+{
+	if (form == FORM_CONVERTED)
+		return *json.data != '"' || *key.data == SCALAR_TIME;
+	return form == FORM_ANY || *json.data == '"';
+}
+
+/* These need an index. The first reads the documents in the span. */
+MUST_CHECK int member_sees_form(const struct scope *s, uint64_t path,
+				struct key_span span, enum member_form form);
 MUST_CHECK int member_sees_span(const struct scope *s, uint64_t path,
 				struct key_span span);
 MUST_CHECK int member_sees_field(const struct scope *s, struct slice field);

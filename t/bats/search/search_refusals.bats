@@ -254,7 +254,7 @@ check_notations() {
 	refuses 'empty cells' -c -w 'y=""'
 	kv-set --bulk --format csv -p o: --replace o: <<<$'x,land\n1,NA\nN/A,US\n3,US\n4,FR'
 	kv-set o:5 '{"x":"unknown"}'
-	for placeholder in N/A '"N/A"' - NULL; do
+	for placeholder in N/A '"N/A"' - NULL '"null"' ''; do
 		refuses placeholders -c -w "x=$placeholder"
 	done
 	prints 1 -c -w '!x'
@@ -267,6 +267,26 @@ check_notations() {
 	prints o:6 -w x=N/A
 	prints 0 -c -w x=-
 	prints 0 -c -w land=US -w x=N/A
+
+	kv-set --bulk --format csv -p o: --replace o: <<-'END'
+		due,price,cost,size
+		01/15/2026,$5,1.50,S
+		01/15/2026,$10,2.25,M
+		01/16/2026,$20,3.75,42
+		TBD,Free,1.50,L
+	END
+	for condition in due{=,!=}{01/15/2026,'"01/15/2026"'} price{=,!=}{'$5','"$5"'}; do
+		refuses 'COLUMN=text' -c -w "$condition"
+	done
+	refuses 'leave out the quotes' -c -w 'cost="1.50"'
+	prints 2 -c -w cost=1.50
+	prints 1 -c -w 'cost="2.25"'
+	prints 0 -c -w 'cost="1.60"'
+	prints 1 -c -w due=TBD
+	prints 0 -c -w price=unknown
+	for value in N/A '""' 10A '"42.0"'; do
+		prints 1 -c -w size=S --or "size=$value"
+	done
 }
 
 @test "a year, a version, a minute and the empty string find no other values" {

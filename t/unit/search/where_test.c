@@ -70,7 +70,7 @@ static void types_and_missing_members(void)
 		{"a=100", "array e text"},
 		{"a == 100.0", "array e text"},
 		{"a=\"100\"", "array e text"},
-		{"a='100.0'", ""},
+		{"a='100.0'", "error"},
 		{"a>99", "array e text"},
 		{"a<=-0", "error"},
 		{"a>=.5", "array e text"},
