@@ -233,7 +233,7 @@ int main(int argc, char **argv)
 	if (job.action == DUMP)
 		out_write_ahead(&out, DUMP_BEGIN);
 	if (job.action == BACK_UP || job.action == PRUNE)
-		r = write_archive(&job);
+		r = write_archive(&job, 0);
 	else if (job.action == RESTORE)
 		r = restore_archive(&job, &out);
 	else

@@ -41,8 +41,9 @@ void unlock(struct archive_lock *lock);
 void remove_unused(const struct archive_lock *lock, struct archive *a);
 bool has_readers(const struct archive *a);
 
-/* Takes a backup, prunes, or both. 0 or KV_E... with err_text(). */
-int write_archive(const struct job *job);
+/* Takes a backup, prunes, or both. `owner` as in struct archive. 0 or KV_E...
+ * with err_text(). */
+int write_archive(const struct job *job, uid_t owner);
 
 /* Prints the moment that undoes it, if there is one. Errors as above. */
 struct out;

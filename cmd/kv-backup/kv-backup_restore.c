@@ -124,6 +124,9 @@ static int find_owner(struct restoration *x, const struct timeline *t)
 	uint64_t id = timeline_member(t, t->periods[t->count - 1].end - 1)->id;
 
 	x->is_own = x->exists && id != 0 && id == x->note.store;
+	/* A restore as root must not lock out the user who takes the backups.
+	 */
+	x->archive.owner = geteuid() == 0 ? archive_find_owner(&x->archive) : 0;
 	x->has_latest = restore_note_read_latest(&x->archive, &x->latest);
 	x->is_heir =
 		x->exists && restore_note_is_heir(&x->archive, x->note.store);
@@ -159,7 +162,7 @@ static int back_up_aside(struct restoration *x)
 	r = restore_note_write(a, &x->latest);
 	if (r != 0)
 		return r;
-	r = write_archive(x->job);
+	r = write_archive(x->job, a->owner);
 	err_save(&why);
 	noted = archive_list_some(a);
 	if (noted == 0) {
@@ -314,8 +317,8 @@ static int pin_without_log(struct restoration *x)
 	if (r != KV_EDATA || err_cause() != CAUSE_NOT_ARCHIVED)
 		return r;
 	return err_set(r,
-		       "%s; only a backup by an admin or a user with just 'r:' "
-		       "can add it",
+		       "%s. That backup must be taken by an admin or a user "
+		       "with just 'r:': yours would leave a gap",
 		       err_text());
 }
 

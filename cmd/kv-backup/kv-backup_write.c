@@ -242,7 +242,7 @@ static int write_locked(const struct job *job, struct archive *a)
 		       : r;
 }
 
-int write_archive(const struct job *job)
+int write_archive(const struct job *job, uid_t owner)
 {
 	struct archive a = job_archive(job);
 	bool is_new = access(a.dir, F_OK) != 0;
@@ -250,6 +250,7 @@ int write_archive(const struct job *job)
 				     : archive_create(&a);
 	struct archive_lock lock = {-1, -1};
 
+	a.owner = owner;
 	if (r == 0)
 		r = lock_for_writing(&lock, a.dir);
 	if (r == 0) {

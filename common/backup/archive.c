@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define NUMBER_DIGITS 12u
 #define TEMPORARY ".tmp"
@@ -287,15 +288,22 @@ void archive_abort(struct archive *a, struct volume *v)
 	volume_release(v);
 }
 
-void archive_adopt(const struct archive *a, const char *path)
+uid_t archive_find_owner(const struct archive *a)
 {
-	char *last = a->count != 0 && a->fs == fs_posix()
-			     ? archive_path(a, a->members[a->count - 1], "")
-			     : NULL;
+	uid_t owner = 0;
 
-	if (last != NULL)
-		fs_copy_owner(path, last);
-	free(last);
+	for (size_t i = 0; i < a->count; i++) {
+		char *path = archive_path(a, a->members[i], "");
+		struct stat st;
+		bool agrees = path != NULL && lstat(path, &st) == 0 &&
+			      (i == 0 || st.st_uid == owner);
+
+		free(path);
+		if (!agrees)
+			return 0;
+		owner = st.st_uid;
+	}
+	return owner;
 }
 
 /* Names a file that is complete and synced, or aborts it. */
@@ -305,7 +313,8 @@ static int publish(struct archive *a, struct volume *v, struct archive_member m)
 	int r = path != NULL ? 0 : backup_no_memory();
 
 	if (r == 0) {
-		archive_adopt(a, v->pack->path);
+		if (a->owner != 0)
+			fs_give(v->pack->path, a->owner);
 		r = fs_rename(a->fs, v->pack->path, path);
 		if (r != 0)
 			r = err_sys(-r, "cannot create '%s'", path);

@@ -27,6 +27,7 @@ struct archive {
 	uint64_t (*now_ms)(void);  /* the host's wall clock */
 	uint64_t boot;	    /* identifies its monotonic clock; 0: unknown */
 	unsigned choice;    /* among the states of an ambiguous moment; or 0 */
+	uid_t owner;	    /* of new files, if root writes them; or 0 */
 	void (*warn)(void); /* reports err_text() */
 	/* Whether a reader that has listed the archive is at work; or NULL. */
 	bool (*is_read)(const struct archive *a);
@@ -66,9 +67,8 @@ MUST_CHECK int archive_begin(struct archive *a, const struct summary *s,
 MUST_CHECK int archive_commit(struct archive *a, struct volume *v);
 void archive_abort(struct archive *a, struct volume *v);
 
-/* Gives a new file the owner of the last backup, so that a run as root does not
- * lock that user out. */
-void archive_adopt(const struct archive *a, const char *path);
+/* The user who owns all listed backups; otherwise 0. */
+uid_t archive_find_owner(const struct archive *a);
 
 /* Writes what the merger has into a base that was begun, and counts its
  * entries and lost values in the summary. */

@@ -87,7 +87,8 @@ int restore_note_write(const struct archive *a, const struct restore_note *note)
 	r = fs_replace(a->fs, a->dir, path, bytes, sizeof(bytes));
 	if (r != 0)
 		return err_sys(-r, "cannot write '%s'", path);
-	archive_adopt(a, path);
+	if (a->owner != 0)
+		fs_give(path, a->owner);
 	return 0;
 }
 

@@ -512,16 +512,12 @@ void fs_adopt(const char *path)
 		close(fd);
 }
 
-void fs_copy_owner(const char *path, const char *model)
+void fs_give(const char *path, uid_t owner)
 {
-	struct stat st;
-	int fd;
+	int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 
-	if (geteuid() != 0 || lstat(model, &st) != 0 || st.st_uid == 0)
-		return;
-	fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (is_our_new_file(fd))
-		(void)!fchownat(fd, "", st.st_uid, st.st_gid, AT_EMPTY_PATH);
+		(void)!fchownat(fd, "", owner, (gid_t)-1, AT_EMPTY_PATH);
 	if (fd >= 0)
 		close(fd);
 }

@@ -296,8 +296,8 @@ MUST_CHECK int fs_open_log(const char *path);
  * if it is new and ours, what a new file in a locked directory takes. */
 void fs_adopt(const char *path);
 
-/* As root, gives a new file of ours the owner and group of `model`. */
-void fs_copy_owner(const char *path, const char *model);
+/* Changes the owner of a file that is new and ours, if the process may. */
+void fs_give(const char *path, uid_t owner);
 
 static inline MUST_CHECK ssize_t file_pread(struct file *f, void *buf,
 					    size_t len, uint64_t off)

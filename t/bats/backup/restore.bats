@@ -211,7 +211,7 @@ is_past() { [ "$(date +%s)" -gt "$1" ]; }
 	at=$(kv-backup --list other | cut -f 5)
 	kv-set a bad
 	KV_TOKEN_FILE=writer.token run -65 kv-backup --restore --at "$at" archive
-	assert_output --partial 'only a backup by an admin'
+	assert_output --partial 'must be taken by an admin'
 	kv-backup --restore --at "$at" archive
 	assert_equal "$(kv-get a)" good
 	kv-set a later

@@ -464,7 +464,7 @@ clean_up() {
 	run -74 kv-set -d "$(printf './%.0s' {1..2100})s" --create
 }
 
-@test "root's restore, backup and pruning leave an archive to its owner" {
+@test "root's restore leaves an archive to its owner, and gives no stranger data" {
 	need_other_users
 	install -d -o 7001 -g 7001 own
 	cd own
@@ -472,18 +472,16 @@ clean_up() {
 	as 7001 kv-backup -d s archive
 	as 7001 kv-set -d s a bad
 	kv-backup -d s --restore archive
-	run -0 find archive -type f ! -user 7001
-	assert_output ''
-	as 7001 kv-backup -d s archive
-	kv-set -d s b 1
-	kv-backup -d s --base --keep 0s archive
+	assert_equal "$(find archive -type f ! -user 7001)" ''
 	as 7001 kv-backup -d s archive
 	as 7001 kv-backup --verify archive
-	# A directory's owner gains nothing if the backups are root's.
-	install -d -o 7001 roots
-	for value in 2 3; do
-		kv-set -d s b "$value"
-		kv-backup -d s roots
-	done
-	run ! as 7001 kv-backup --dump roots
+
+	install -d -o 7002 roots
+	kv-backup -d s roots
+	as 7002 touch roots/000000000002.changes
+	kv-backup -d s roots
+	as 7002 touch roots/000000000004.changes
+	kv-set -d s b 1
+	kv-backup -d s --restore --at file:3 roots
+	assert_equal "$(find roots -name '0*' -user 7002 ! -empty)" ''
 }
