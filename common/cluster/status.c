@@ -426,16 +426,27 @@ static void set_health(struct node_status *node, enum health_state health)
 
 /* A voter that was restored from before --survivor believes that it was left
  * out, because it has its old identity. */
-static void mark_restored(struct cluster_status *status)
+static void mark_restored(struct cluster_status *status,
+			  const struct cluster_identity *known, unsigned i)
 {
-	for (unsigned i = 0; i < status->n && status->leader != NULL; i++) {
-		struct node_status *node = &status->nodes[i];
-		const struct member *m =
-			members_find_name(&status->members, node->name);
+	struct node_status *node = &status->nodes[i];
 
-		if (node->state == NODE_UP && node->health == HEALTH_REMOVED &&
-		    m != NULL && m->voter && node->term < status->leader->term)
-			set_health(node, HEALTH_COPIED);
+	for (unsigned k = 0; k < status->n && node->health == HEALTH_REMOVED;
+	     k++) {
+		const struct member *m =
+			members_find_name(&known[k].members, node->name);
+
+		if (status->nodes[k].state != NODE_UP ||
+		    !status->nodes[k].quorum || m == NULL || !m->voter ||
+		    (status->nodes[k].term <= node->term &&
+		     !last_write_is_before(known[i].survivor,
+					   known[k].survivor)))
+			continue;
+		node->has_newer_writes = last_write_is_lost(known[i].last_write,
+							    known[i].survivor,
+							    known[k].survivor);
+		set_health(node, node->has_newer_writes ? HEALTH_NEWER
+							: HEALTH_COPIED);
 	}
 }
 
@@ -460,6 +471,7 @@ static void summarise(struct cluster_status *status,
 		for (unsigned k = 0; k < status->n; k++)
 			node->has_newer_writes |=
 				identity_has_newer_writes(&known[i], &known[k]);
+		mark_restored(status, known, i);
 		if (node->has_newer_writes || node->health == HEALTH_NEWER)
 			status->newer = node;
 		status->masterless = status->masterless || node->masterless;
@@ -485,7 +497,6 @@ static void summarise(struct cluster_status *status,
 	if (status->members.n == 0)
 		return;
 	mark_strangers(status, &status->members);
-	mark_restored(status);
 	status->quorum =
 		status->quorum && may_be_quorum(status, &status->members);
 	status->tolerated = count_tolerated(status);

@@ -72,14 +72,12 @@ survive() {
 	survive
 }
 
-@test "a member that is restored from before a survivor is to be repaired" {
-	local first
-
-	mode=raft
-	found_as first
+# n1 is down. It becomes the survivor, and n2 later gets its old directory back.
+restore_old_member() {
 	first=127.0.0.1:${ports[n1]}
-	for node in n1 n2 n3; do kill_node $node; done
+	for node in n2 n3; do kill_node $node; done
 	mv n2 copy
+	rm -r n3
 	kv-serve --survivor -d n1
 	up n1 n2 n3
 	for node in n2 n3; do
@@ -90,17 +88,42 @@ survive() {
 	mv copy n2
 	up n2
 	await_info n2 state_code removed
+}
+
+@test "a member that is restored from before a survivor is to be repaired" {
+	mode=raft
+	repair_old_member
+}
+
+@test "also in masterless mode" {
+	mode=masterless
+	repair_old_member
+}
+
+repair_old_member() {
+	found_as first
+	kill_node n1
+	restore_old_member
 	run -0 kv-cluster status -a "$first"
 	assert_line 'n2: was copied or restored: to be repaired'
 	kv-cluster repair -a "$first" n2
 	check_first
 }
 
+@test "the status fails if such a member has writes that the survivor lacks" {
+	mode=raft
+	found_as first
+	kill_node n1
+	eventually kv-set owner newer
+	restore_old_member
+	run -69 kv-cluster status -a "$first"
+	assert_line 'n2: may have writes that the survivor lacks'
+}
+
 @test "a node that a survivor has left out is not called restored while it is being added" {
 	mode=raft
 	found_as first
 	export KV_ADDR=127.0.0.1:${ports[n1]}
-	eventually kv-cluster transfer n1 # its entries are then on its disk
 	for node in n1 n2 n3; do kill_node $node; done
 	kv-serve --survivor -d n1
 	up n1 n2

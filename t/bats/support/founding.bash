@@ -24,6 +24,8 @@ found_as() {
 	kv-set -t 60 "$1" 1
 	for node in n1 n2 n3; do
 		eventually kv-get -a "127.0.0.1:${ports[$node]}" --stale "$1"
+		# A follower serves an entry before its own disk has any.
+		eventually grep -rqs '^flags.* stored' "$node" --include=kv.raft
 	done
 }
 
