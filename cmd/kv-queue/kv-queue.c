@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/parse.h"
+#include "cli/database.h"
 #include "cli/lock/holder.h"
 #include "cli/program.h"
 #include "cli/watch/watch.h"
@@ -121,6 +122,8 @@ static int retry(const struct job *job, struct out *out)
 
 	if (r == 0)
 		r = kv_open(&db, &job->holder.where);
+	if (r == 0)
+		r = database_check_prefix(db, q->dead);
 	if (r == 0)
 		r = retry_jobs(db, q, job->rest, out);
 	kv_close(db);

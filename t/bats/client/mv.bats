@@ -130,6 +130,7 @@ check_prefix() {
 			assert_output --partial 'databases 1 to 15'
 			run -2 kv-queue work --nested "$prefix" true
 			assert_output --partial 'databases 1 to 15'
+			run -2 kv-queue retry --dead "$prefix" q:
 			run -2 kv-del -f -p "$prefix"
 			run -2 kv-del -f --db 0 -p "$prefix"
 			run -2 kv-del -f --chunk 9 -p "$prefix"
