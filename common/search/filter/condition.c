@@ -255,30 +255,64 @@ static void add_minute(struct condition *c, struct slice key)
 	add(&c->undecided, (struct key_span){key, extend(c, key, ";", 1)});
 }
 
-/* Among numbers or dates, an import converts cells like 5%, 1.50 or 01/15/2026,
- * and leaves out empty ones and placeholders. So unless the member has such
- * text, finding none proves nothing. An unquoted null is a JSON value. */
+/* Like 2XL or 12A, but not 12 EUR. */
+static bool has_suffix(struct slice figure)
+{
+	return isalpha((unsigned char)figure.data[figure.len - 1]) &&
+	       memchr(figure.data, ' ', figure.len) == NULL;
+}
+
+static struct key_spans *suspect_converted(struct condition *c,
+					   struct key_span other)
+{
+	struct key_spans *own = suspect(c, SUSPECT_NOTATION, other);
+
+	c->suspects[c->nsuspects - 1].other_form = FORM_CONVERTED;
+	return own;
+}
+
+/* Among numbers or dates, an import leaves out empty cells and placeholders. An
+ * unquoted null is a JSON value. */
+static void suspect_left_out(struct condition *c)
+{
+	struct key_span own = types_from(SCALAR_BLANK, SCALAR_BLANK);
+
+	if (c->op != WHERE_EQ ||
+	    (!c->is_quoted && slice_eq(c->operand, slice_str("null"))))
+		return;
+	if (c->operand.len != 0)
+		own.from = slice_of(placeholders, sizeof(placeholders));
+	add(suspect_converted(c, types_from(SCALAR_NEGATIVE, SCALAR_TIME)),
+	    own);
+}
+
+/* An import converts cells like 5%, 1.50 or 01/15/2026, so finding no such text
+ * proves nothing. Another sheet may have kept the same date as text, so there
+ * finding some proves nothing either. But != must be able to exclude it. */
 static void suspect_import(struct condition *c, const struct meanings *m)
 {
-	struct key_span other = types_from(SCALAR_NEGATIVE, SCALAR_TIME);
-	struct key_span own = types_from(c->type, c->type);
 	struct slice spelling = scalar_spelling(m->string);
+	struct key_spans *own = NULL;
 
 	if (c->type == SCALAR_BLANK) {
-		if (c->op != WHERE_EQ ||
-		    (!c->is_quoted && slice_eq(c->operand, slice_str("null"))))
-			return;
+		suspect_left_out(c);
 	} else if (m->number.from.len != 0) {
-		if (!c->is_quoted || spelling.len == 0 ||
-		    spelling.data[-1] == SPELLING_CODE)
-			return;
-		other = m->number;
-		own = c->met.list[0];
+		if (c->is_quoted && spelling.len != 0 &&
+		    spelling.data[-1] != SPELLING_CODE)
+			own = suspect_converted(c, m->number);
 	} else if (c->type != SCALAR_FIGURE || c->is_time) {
 		return;
+	} else if (notation_is_date(c->operand)) {
+		own = suspect_converted(c,
+					types_from(SCALAR_TIME, SCALAR_TIME));
+		if (c->op == WHERE_EQ)
+			return;
+	} else if (!has_suffix(c->operand)) {
+		own = suspect_converted(
+			c, types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE));
 	}
-	add(suspect(c, SUSPECT_NOTATION, other), own);
-	c->suspects[c->nsuspects - 1].other_form = FORM_CONVERTED;
+	if (own != NULL)
+		add(own, only(c, m->string));
 }
 
 /* The spans are added in their order. */
@@ -762,13 +796,13 @@ static const char *explain(const struct condition *c, enum suspicion kind)
 		       "among "
 		       "numbers or dates; write ! and the member's name to "
 		       "find "
-		       "where it is missing, or import it with --type "
-		       "COLUMN=text";
+		       "where it is missing, or match stored text with ~";
 	if (c->type == SCALAR_TIME)
 		return "the member has numbers, and no dates";
 	if (c->type == SCALAR_FIGURE)
 		return "the member has plain numbers or ISO 8601 dates; write "
-		       "the value so, or import it with --type COLUMN=text";
+		       "the value so, import it with --type COLUMN=text, or "
+		       "match stored text with ~ or !~";
 	return c->is_quoted ? "the member has that value as a number; leave "
 			      "out the quotes"
 			    : "the member has that number only with other "

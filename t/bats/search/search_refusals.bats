@@ -274,6 +274,8 @@ check_notations() {
 		01/15/2026,$10,2.25,M
 		01/16/2026,$20,3.75,42
 		TBD,Free,1.50,L
+		01/17/2026,$20,3.75,M
+		02/30/2026,$5-$10,3.75,M
 	END
 	for condition in due{=,!=}{01/15/2026,'"01/15/2026"'} price{=,!=}{'$5','"$5"'}; do
 		refuses 'COLUMN=text' -c -w "$condition"
@@ -283,10 +285,16 @@ check_notations() {
 	prints 1 -c -w 'cost="2.25"'
 	prints 0 -c -w 'cost="1.60"'
 	prints 1 -c -w due=TBD
+	prints 1 -c -w 'price=$5-$10'
+	prints 0 -c -w price=2XL
+	prints 2 -c -w due!=TBD -w due!=02/30/2026 -w 'due>2026-01-15'
 	prints 0 -c -w price=unknown
 	for value in N/A '""' 10A '"42.0"'; do
 		prints 1 -c -w size=S --or "size=$value"
 	done
+	kv-set o:8 '{"due":"01/15/2026","cost":""}'
+	refuses 'COLUMN=text' -c -w due=01/15/2026
+	refuses placeholders -c -w cost=N/A
 }
 
 @test "a year, a version, a minute and the empty string find no other values" {
