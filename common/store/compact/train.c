@@ -292,6 +292,7 @@ void training_end(struct store *s, struct training *t)
 		s->work.training.best_ratio = t->ratio;
 	c->has_proposal = t->proposes;
 	c->proposal_converts = t->converts;
+	buf_release(&c->proposal);
 	c->proposal = t->dictionary;
 	if (!t->proposes)
 		buf_release(&c->proposal);
