@@ -5,10 +5,10 @@
 #include "cli/load/csv_layout.h"
 
 #include "cli/load/csv_header.h"
-#include "cli/sheet/cell.h"
 #include "cli/sheet/row_key.h"
 #include "cli/sheet/totals.h"
 #include "proto/json/json.h"
+#include "search/text/cell.h"
 
 #include <bsd/stdlib.h>
 #include <inttypes.h>

@@ -3,8 +3,8 @@
  */
 #include "cli/load/csv_header.h"
 
-#include "cli/sheet/cell.h"
 #include "cli/sheet/row_key.h"
+#include "search/text/cell.h"
 
 #include <inttypes.h>
 #include <strings.h>

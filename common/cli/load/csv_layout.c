@@ -4,9 +4,9 @@
  */
 #include "cli/load/csv_layout.h"
 #include "cli/load/csv_header.h"
-#include "cli/sheet/cell.h"
-#include "cli/sheet/date.h"
 #include "cli/sheet/row_key.h"
+#include "search/text/cell.h"
+#include "search/text/date.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -5,8 +5,8 @@
 #include "cli/sheet/column.h"
 
 #include "base/err.h"
-#include "cli/sheet/cell.h"
 #include "kv.h"
+#include "search/text/cell.h"
 #include "search/text/notation.h"
 
 #include <arpa/inet.h>

@@ -9,7 +9,7 @@
 #define SHEET_COLUMN_H
 
 #include "base/buf.h"
-#include "cli/sheet/date.h"
+#include "search/text/date.h"
 
 enum sheet_type {
 	SHEET_INFERRED,

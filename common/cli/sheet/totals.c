@@ -4,7 +4,7 @@
 #include "cli/sheet/totals.h"
 
 #include "base/err.h"
-#include "cli/sheet/cell.h"
+#include "search/text/cell.h"
 
 #include <ctype.h>
 #include <math.h>

@@ -5,6 +5,8 @@
 
 #include "base/bytes.h"
 #include "search/filter/names.h"
+#include "search/text/cell.h"
+#include "search/text/date.h"
 #include "search/text/pattern.h"
 #include "search/text/scalar.h"
 
@@ -255,64 +257,76 @@ static void add_minute(struct condition *c, struct slice key)
 	add(&c->undecided, (struct key_span){key, extend(c, key, ";", 1)});
 }
 
-/* Like 2XL or 12A, but not 12 EUR. */
-static bool has_suffix(struct slice figure)
-{
-	return isalpha((unsigned char)figure.data[figure.len - 1]) &&
-	       memchr(figure.data, ' ', figure.len) == NULL;
-}
-
-static struct key_spans *suspect_converted(struct condition *c,
-					   struct key_span other)
-{
-	struct key_spans *own = suspect(c, SUSPECT_NOTATION, other);
-
-	c->suspects[c->nsuspects - 1].other_form = FORM_CONVERTED;
-	return own;
-}
-
-/* Among numbers or dates, an import leaves out empty cells and placeholders. An
- * unquoted null is a JSON value. */
+/* Among numbers or dates, an import leaves out empty cells and placeholders, so
+ * finding none proves nothing. An unquoted null is a JSON value. */
 static void suspect_left_out(struct condition *c)
 {
 	struct key_span own = types_from(SCALAR_BLANK, SCALAR_BLANK);
 
-	if (c->op != WHERE_EQ ||
-	    (!c->is_quoted && slice_eq(c->operand, slice_str("null"))))
+	if (!c->is_quoted && slice_eq(c->operand, slice_str("null")))
 		return;
 	if (c->operand.len != 0)
 		own.from = slice_of(placeholders, sizeof(placeholders));
-	add(suspect_converted(c, types_from(SCALAR_NEGATIVE, SCALAR_TIME)),
+	add(suspect(c, SUSPECT_NOTATION,
+		    types_from(SCALAR_NEGATIVE, SCALAR_TIME)),
 	    own);
+	c->suspects[c->nsuspects - 1].other_form = FORM_CONVERTED;
 }
 
-/* An import converts cells like 5%, 1.50 or 01/15/2026, so finding no such text
- * proves nothing. Another sheet may have kept the same date as text, so there
- * finding some proves nothing either. But != must be able to exclude it. */
-static void suspect_import(struct condition *c, const struct meanings *m)
+static void add_converted(struct condition *c, struct key_span span)
+{
+	if (c->converted.n != 0 &&
+	    slice_eq(c->converted.list[0].from, span.from))
+		return;
+	add(&c->converted, span);
+	add(&c->undecided, span);
+}
+
+static void convert_number(struct condition *c, const struct meanings *m,
+			   char mark)
+{
+	struct cell_number n;
+	struct slice text, key;
+	size_t at = c->keys.len;
+
+	if (!cell_number_parse(cell_trim(c->operand), mark, &n))
+		return;
+	cell_number_write(&c->keys, &n);
+	text = slice_from(buf_slice(&c->keys), at);
+	at = c->keys.len;
+	if (!scalar_of_number(&c->keys, text))
+		return;
+	key = slice_from(buf_slice(&c->keys), at);
+	if (!slice_eq(key, m->string))
+		add_converted(c, only(c, key));
+}
+
+static void convert_date(struct condition *c, bool day_first)
+{
+	char iso[DATE_TEXT_MAX];
+	struct time_span t;
+
+	if (date_parse(&(struct date_reader){0}, cell_trim(c->operand),
+		       day_first, iso) != DATE_NONE &&
+	    notation_time(slice_str(iso), &t))
+		add_converted(
+			c, spellings(c, time_key(c, t.seconds, t.nanoseconds)));
+}
+
+/* An import converts cells like 5%, 1.50 or 01/15/2026, so a 5 may have been
+ * the text that an equality asks for. It keeps codes like 007. */
+static void convert_operand(struct condition *c, const struct meanings *m)
 {
 	struct slice spelling = scalar_spelling(m->string);
-	struct key_spans *own = NULL;
 
-	if (c->type == SCALAR_BLANK) {
-		suspect_left_out(c);
-	} else if (m->number.from.len != 0) {
-		if (c->is_quoted && spelling.len != 0 &&
-		    spelling.data[-1] != SPELLING_CODE)
-			own = suspect_converted(c, m->number);
-	} else if (c->type != SCALAR_FIGURE || c->is_time) {
+	if (c->type == SCALAR_TIME ||
+	    (m->number.from.len != 0 && !c->is_quoted) ||
+	    (spelling.len != 0 && spelling.data[-1] == SPELLING_CODE))
 		return;
-	} else if (notation_is_date(c->operand)) {
-		own = suspect_converted(c,
-					types_from(SCALAR_TIME, SCALAR_TIME));
-		if (c->op == WHERE_EQ)
-			return;
-	} else if (!has_suffix(c->operand)) {
-		own = suspect_converted(
-			c, types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE));
-	}
-	if (own != NULL)
-		add(own, only(c, m->string));
+	convert_number(c, m, '.');
+	convert_number(c, m, ',');
+	convert_date(c, false);
+	convert_date(c, true);
 }
 
 /* The spans are added in their order. */
@@ -477,8 +491,10 @@ int condition_init(struct condition *c, const struct scope *s,
 		make_range(c, &m);
 	else
 		make_equality(c, &m);
-	if (c->op == WHERE_EQ || c->op == WHERE_NE)
-		suspect_import(c, &m);
+	if (c->op == WHERE_EQ && c->type == SCALAR_BLANK)
+		suspect_left_out(c);
+	else if (c->op == WHERE_EQ || c->op == WHERE_NE)
+		convert_operand(c, &m);
 	if (c->op == WHERE_NE)
 		invert(&c->met);
 	return 0;
@@ -588,6 +604,10 @@ static enum truth decide(const struct condition *c, struct slice key,
 	struct slice text = scalar_spelling(key);
 	struct time_span t;
 
+	if (spans_have(&c->converted, key))
+		return member_has_form(FORM_CONVERTED, key, json)
+			       ? TRUTH_UNKNOWN
+			       : truth_of(c->op, 1);
 	if (*key.data == SCALAR_TIME && c->is_time && notation_time(text, &t))
 		return test_period(c, t);
 	if (*key.data > SCALAR_TIME)
@@ -620,7 +640,7 @@ static inline bool is_other_word(const struct condition *c, struct slice json)
 	const char *end = json.data + json.len - 1;
 
 	return c->op == WHERE_EQ && c->type == SCALAR_STRING &&
-	       c->nsuspects == 0 && *json.data == '"' &&
+	       c->nsuspects == 0 && c->converted.n == 0 && *json.data == '"' &&
 	       !(json.len - 2 == c->operand.len &&
 		 bytes_equal(json.data + 1, c->operand.data, c->operand.len)) &&
 	       byte_scan(json.data + 1, end, json_is_quote_or_backslash) == end;
@@ -749,21 +769,26 @@ bool condition_dismisses(struct condition *c, struct slice value,
 
 /* ---- refusals ---- */
 
+static const char *advise(const struct condition *c, struct slice culprit)
+{
+	if (c->converted.n != 0)
+		return "an import converts such text, so write the value as it "
+		       "is stored, or match only text with ~ or !~";
+	if (*culprit.data == '"' &&
+	    (c->is_time || scalar_is_number(first_of(c->type))))
+		return MEMBER_REMEDY ", or quote the value to compare text";
+	return "write a plain number or an ISO 8601 date, or quote the value "
+	       "to compare text";
+}
+
 int condition_refuse(const struct condition *c, struct slice key,
 		     struct slice culprit)
 {
 	char shown[3][KEY_TEXT_MAX];
 
-	return err_set(
-		KV_EDATA, "cannot decide '%s': '%s' has %s there; %s",
-		key_text(c->written, shown[0]), key_text(key, shown[1]),
-		key_text(culprit, shown[2]),
-		*culprit.data == '"' && (c->is_time ||
-					 scalar_is_number(first_of(c->type)))
-			? MEMBER_REMEDY ", or quote the value to compare "
-					"text"
-			: "write a plain number or an ISO 8601 date, or "
-			  "quote the value to compare text");
+	return err_set(KV_EDATA, "cannot decide '%s': '%s' has %s there; %s",
+		       key_text(c->written, shown[0]), key_text(key, shown[1]),
+		       key_text(culprit, shown[2]), advise(c, culprit));
 }
 
 static int sees_span(const struct condition *c, const struct scope *s,
@@ -793,21 +818,15 @@ static const char *explain(const struct condition *c, enum suspicion kind)
 				 "three decimals";
 	if (c->type == SCALAR_BLANK)
 		return "an import leaves out empty cells and placeholders "
-		       "among "
-		       "numbers or dates; write ! and the member's name to "
-		       "find "
-		       "where it is missing, or match stored text with ~";
+		       "among numbers or dates; write ! and the member's name "
+		       "to find where it is missing, or match text with ~";
 	if (c->type == SCALAR_TIME)
 		return "the member has numbers, and no dates";
 	if (c->type == SCALAR_FIGURE)
 		return "the member has plain numbers or ISO 8601 dates; write "
-		       "the value so, import it with --type COLUMN=text, or "
-		       "match stored text with ~ or !~";
-	return c->is_quoted ? "the member has that value as a number; leave "
-			      "out the quotes"
-			    : "the member has that number only with other "
-			      "leading zeros; write the value so, or quote it "
-			      "to compare text";
+		       "the value so, or quote it to compare text";
+	return "the member has that number only with other leading zeros; "
+	       "write the value so, or quote it to compare text";
 }
 
 static int check_suspect(const struct condition *c, const struct scope *s,

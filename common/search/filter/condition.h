@@ -54,6 +54,7 @@ struct condition {
 	struct time_span time;
 	int type; /* of the operand's key */
 	struct key_spans met, undecided;
+	struct key_spans converted; /* undecided: what an import makes of it */
 
 	/* What the values that the query may see have shown. */
 	bool has_member;

@@ -104,7 +104,8 @@ texts() {
 	prints 'o:3' -w 'mixed>5' -w 'total>10'
 	prints 'o:2 o:3' -w 'mixed>5' --or total=9.5
 	refuses 'plain number' -w 'total<1,000'
-	refuses 'plain number' -w 'total=$80'
+	refuses 'import converts' -w 'total=$80'
+	refuses 'plain number' -w 'total=$81'
 }
 
 @test "months, days and years are periods, and zones count" {
@@ -278,9 +279,9 @@ check_notations() {
 		02/30/2026,$5-$10,3.75,M
 	END
 	for condition in due{=,!=}{01/15/2026,'"01/15/2026"'} price{=,!=}{'$5','"$5"'}; do
-		refuses 'COLUMN=text' -c -w "$condition"
+		refuses 'import converts' -c -w "$condition"
 	done
-	refuses 'leave out the quotes' -c -w 'cost="1.50"'
+	refuses 'import converts' -c -w 'cost="1.50"'
 	prints 2 -c -w cost=1.50
 	prints 1 -c -w 'cost="2.25"'
 	prints 0 -c -w 'cost="1.60"'
@@ -293,8 +294,20 @@ check_notations() {
 		prints 1 -c -w size=S --or "size=$value"
 	done
 	kv-set o:8 '{"due":"01/15/2026","cost":""}'
-	refuses 'COLUMN=text' -c -w due=01/15/2026
+	refuses 'import converts' -c -w due=01/15/2026
+	refuses 'import converts' -c -w due!=01/15/2026
 	refuses placeholders -c -w cost=N/A
+	for text in 5EUR 'kr 5,00' '$5.00'; do
+		refuses 'import converts' -c -w "price=$text"
+	done
+	refuses 'import converts' -c -w 'due=Thu, 15 Jan 2026'
+	refuses 'import converts' -c -w due=16.01.2026
+	prints 0 -c -w 'price=$6'
+	prints 0 -c -w 'price="005"'
+	prints 0 -c -w due=01/18/2026
+	prints 1 -c -w due=02/30/2026
+	prints 0 -c -w size=42%
+	prints 6 -c -w size!=42%
 }
 
 @test "a year, a version, a minute and the empty string find no other values" {

@@ -4,8 +4,8 @@
  */
 #include "base/random.h"
 #include "cli/load/reader.h"
-#include "cli/sheet/cell.h"
-#include "cli/sheet/date.h"
+#include "search/text/cell.h"
+#include "search/text/date.h"
 #include "test.h"
 
 #include <sys/mman.h>

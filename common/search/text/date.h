@@ -2,8 +2,8 @@
  * date.h - converts dates and times as people write them to ISO 8601. Names are
  * English, whatever the locale.
  */
-#ifndef SHEET_DATE_H
-#define SHEET_DATE_H
+#ifndef SEARCH_DATE_H
+#define SEARCH_DATE_H
 
 #include "base/slice.h"
 

@@ -2,8 +2,8 @@
  * cell.h - parses numbers as spreadsheets display them. The locale
  * has no effect. The parsers take cells that were trimmed.
  */
-#ifndef SHEET_CELL_H
-#define SHEET_CELL_H
+#ifndef SEARCH_CELL_H
+#define SEARCH_CELL_H
 
 #include "base/buf.h"
 

@@ -1,7 +1,7 @@
 /*
  * date.c - see date.h.
  */
-#include "cli/sheet/date.h"
+#include "search/text/date.h"
 
 #include "search/text/notation.h"
 

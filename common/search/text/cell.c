@@ -2,7 +2,7 @@
  * cell.c - see cell.h. Digit groups must have their exact sizes, so that most
  * numbers parse with only one of the two decimal marks.
  */
-#include "cli/sheet/cell.h"
+#include "search/text/cell.h"
 
 #include "search/text/notation.h"
 
