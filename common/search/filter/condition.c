@@ -282,23 +282,41 @@ static void add_converted(struct condition *c, struct key_span span)
 	add(&c->undecided, span);
 }
 
-static void convert_number(struct condition *c, const struct meanings *m,
-			   char mark)
+/* The key of the operand as a cell with that decimal mark; or empty. */
+static struct slice key_of_cell(struct condition *c, char mark)
 {
 	struct cell_number n;
-	struct slice text, key;
+	struct slice text;
 	size_t at = c->keys.len;
 
 	if (!cell_number_parse(cell_trim(c->operand), mark, &n))
-		return;
+		return slice_of(NULL, 0);
 	cell_number_write(&c->keys, &n);
 	text = slice_from(buf_slice(&c->keys), at);
 	at = c->keys.len;
-	if (!scalar_of_number(&c->keys, text))
-		return;
-	key = slice_from(buf_slice(&c->keys), at);
-	if (!slice_eq(key, m->string))
+	return scalar_of_number(&c->keys, text)
+		       ? slice_from(buf_slice(&c->keys), at)
+		       : slice_of(NULL, 0);
+}
+
+static void convert_number(struct condition *c, const struct meanings *m,
+			   char mark)
+{
+	struct slice key = key_of_cell(c, mark);
+
+	if (key.len != 0 && !slice_eq(key, m->string))
 		add_converted(c, only(c, key));
+}
+
+/* 84.500 is a number, but with a decimal comma an import makes 84500 of it. */
+static void suspect_thousands(struct condition *c, const struct meanings *m)
+{
+	struct slice key = key_of_cell(c, ',');
+
+	if (key.len == 0 || slice_eq(key, m->number.from))
+		return;
+	add(suspect(c, SUSPECT_NOTATION, only(c, key)), m->number);
+	c->suspects[c->nsuspects - 1].other_form = FORM_CONVERTED;
 }
 
 static void convert_date(struct condition *c, bool day_first)
@@ -320,9 +338,12 @@ static void convert_operand(struct condition *c, const struct meanings *m)
 	struct slice spelling = scalar_spelling(m->string);
 
 	if (c->type == SCALAR_TIME ||
-	    (m->number.from.len != 0 && !c->is_quoted) ||
 	    (spelling.len != 0 && spelling.data[-1] == SPELLING_CODE))
 		return;
+	if (m->number.from.len != 0 && !c->is_quoted) {
+		suspect_thousands(c, m);
+		return;
+	}
 	convert_number(c, m, '.');
 	convert_number(c, m, ',');
 	convert_date(c, false);
@@ -800,8 +821,10 @@ static int sees_span(const struct condition *c, const struct scope *s,
 	return MIN(r, 0);
 }
 
-static const char *explain(const struct condition *c, enum suspicion kind)
+static const char *explain(const struct condition *c, const struct suspect *x)
 {
+	enum suspicion kind = x->kind;
+
 	if (kind == SUSPECT_YEAR)
 		return "the member has numbers or codes, and values like dates "
 		       "in that year; quote the value to find only the number, "
@@ -820,6 +843,9 @@ static const char *explain(const struct condition *c, enum suspicion kind)
 		return "an import leaves out empty cells and placeholders "
 		       "among numbers or dates; write ! and the member's name "
 		       "to find where it is missing, or match text with ~";
+	if (x->other_form == FORM_CONVERTED)
+		return "the member has that number only if the point separates "
+		       "thousands; leave the point out, or add a decimal";
 	if (c->type == SCALAR_TIME)
 		return "the member has numbers, and no dates";
 	if (c->type == SCALAR_FIGURE)
@@ -856,7 +882,7 @@ static int check_suspect(const struct condition *c, const struct scope *s,
 	    x->has_own == (x->kind == SUSPECT_NOTATION))
 		return r;
 	return err_set(KV_EDATA, "cannot decide '%s': %s",
-		       key_text(c->written, shown), explain(c, x->kind));
+		       key_text(c->written, shown), explain(c, x));
 }
 
 int condition_conclude(struct condition *c, const struct scope *s)

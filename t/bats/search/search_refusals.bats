@@ -308,6 +308,15 @@ check_notations() {
 	prints 1 -c -w due=02/30/2026
 	prints 0 -c -w size=42%
 	prints 6 -c -w size!=42%
+
+	printf '%s\n' 'x;y' '84.500;a' '3.645.000;b' '125;c' '1.200;d' '1,2;e' |
+		kv-set --bulk --format csv -p o: --replace o:
+	refuses thousands -c -w x=84.500
+	refuses thousands -c -w x!=84.500
+	prints 1 -c -w x=84500
+	prints 0 -c -w x=84.5000
+	prints 0 -c -w x=0.125
+	prints 1 -c -w x=1.200
 }
 
 @test "a year, a version, a minute and the empty string find no other values" {
