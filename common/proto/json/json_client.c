@@ -266,6 +266,14 @@ static int read_number(const struct answer *a, enum json_field field)
 	return code ? code : json_field_count(&a->f, field, &a->reply->count);
 }
 
+static int read_scan(struct answer *a)
+{
+	int code = json_field_bytes(&a->f, FIELD_CURSOR, SIZE_MAX,
+				    &a->reply->cursor);
+
+	return code ? code : read_items(a, FIELD_ITEMS);
+}
+
 static int read_locks(struct answer *a)
 {
 	struct reply *r = a->reply;
@@ -432,9 +440,7 @@ static int read_answer(struct answer *a)
 	case OP_LOCKS:
 		return read_locks(a);
 	case OP_SCAN:
-		code = json_field_bytes(&a->f, FIELD_CURSOR, SIZE_MAX,
-					&r->cursor);
-		return code ? code : read_items(a, FIELD_ITEMS);
+		return read_scan(a);
 	case OP_PING:
 		return json_field_version(&a->f, FIELD_AT, &r->version);
 	case OP_FOLLOW:
