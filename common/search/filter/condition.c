@@ -258,10 +258,12 @@ static void add_minute(struct condition *c, struct slice key)
 }
 
 /* Among numbers or dates, an import leaves out empty cells and placeholders, so
- * finding none proves nothing. An unquoted null is a JSON value. */
+ * finding none proves nothing, unless a numeral in a string shows that the
+ * column was kept as text. An unquoted null is a JSON value. */
 static void suspect_left_out(struct condition *c)
 {
 	struct key_span own = types_from(SCALAR_BLANK, SCALAR_BLANK);
+	struct suspect *s = &c->suspects[c->nsuspects];
 
 	if (!c->is_quoted && slice_eq(c->operand, slice_str("null")))
 		return;
@@ -270,7 +272,8 @@ static void suspect_left_out(struct condition *c)
 	add(suspect(c, SUSPECT_NOTATION,
 		    types_from(SCALAR_NEGATIVE, SCALAR_TIME)),
 	    own);
-	c->suspects[c->nsuspects - 1].other_form = FORM_CONVERTED;
+	s->acquittal = types_from(SCALAR_NEGATIVE, SCALAR_POSITIVE);
+	s->acquittal_form = FORM_STRING;
 }
 
 static void add_converted(struct condition *c, struct key_span span)
@@ -699,7 +702,9 @@ static void note_notation(struct condition *c, struct slice key,
 				       member_has_form(s->own_form, key, json));
 		s->has_other |= span_has(s->other, key) &&
 				member_has_form(s->other_form, key, json);
-		s->is_acquitted |= span_has(s->acquittal, key);
+		s->is_acquitted |=
+			span_has(s->acquittal, key) &&
+			member_has_form(s->acquittal_form, key, json);
 	}
 }
 
@@ -821,6 +826,22 @@ static int sees_span(const struct condition *c, const struct scope *s,
 	return MIN(r, 0);
 }
 
+static int sees_form(const struct condition *c, const struct scope *s,
+		     struct key_span span, enum member_form form, bool *seen)
+{
+	int r = form == FORM_ANY ? member_sees_span(s, c->path, span)
+				 : member_sees_form(s, c->path, span, form);
+
+	*seen = r > 0;
+	return MIN(r, 0);
+}
+
+static bool holds(const struct suspect *x)
+{
+	return x->has_other && !x->is_acquitted &&
+	       x->has_own != (x->kind == SUSPECT_NOTATION);
+}
+
 static const char *explain(const struct condition *c, const struct suspect *x)
 {
 	enum suspicion kind = x->kind;
@@ -864,22 +885,14 @@ static int check_suspect(const struct condition *c, const struct scope *s,
 	for (size_t i = 0;
 	     r == 0 && s->scan == NULL && x->has_other && i < x->own.n; i++)
 		r = sees_span(c, s, x->own.list[i], &x->has_own);
-	if (r == 0 && s->scan == NULL && x->has_own && x->acquittal.to.len != 0)
-		r = sees_span(c, s, x->acquittal, &x->is_acquitted);
-	if (r == 0 && s->scan == NULL && x->has_other && x->has_own &&
-	    x->own_form != FORM_ANY && !x->is_acquitted) {
-		r = member_sees_form(s, c->path, x->own.list[0], x->own_form);
-		x->has_own = r > 0;
-		r = MIN(r, 0);
-	}
-	if (r == 0 && s->scan == NULL && x->has_other && !x->has_own &&
-	    x->other_form != FORM_ANY) {
-		r = member_sees_form(s, c->path, x->other, x->other_form);
-		x->has_other = r > 0;
-		r = MIN(r, 0);
-	}
-	if (r != 0 || !x->has_other || x->is_acquitted ||
-	    x->has_own == (x->kind == SUSPECT_NOTATION))
+	if (r == 0 && s->scan == NULL && x->acquittal.to.len != 0 && holds(x))
+		r = sees_form(c, s, x->acquittal, x->acquittal_form,
+			      &x->is_acquitted);
+	if (r == 0 && s->scan == NULL && x->own_form != FORM_ANY && holds(x))
+		r = sees_form(c, s, x->own.list[0], x->own_form, &x->has_own);
+	if (r == 0 && s->scan == NULL && x->other_form != FORM_ANY && holds(x))
+		r = sees_form(c, s, x->other, x->other_form, &x->has_other);
+	if (r != 0 || !holds(x))
 		return r;
 	return err_set(KV_EDATA, "cannot decide '%s': %s",
 		       key_text(c->written, shown), explain(c, x));

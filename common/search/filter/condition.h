@@ -40,6 +40,7 @@ struct suspect {
 	enum member_form other_form, own_form; /* the latter needs one span */
 	/* A key in here ends the suspicion. It is empty by default. */
 	struct key_span acquittal;
+	enum member_form acquittal_form;
 	bool has_other, has_own, is_acquitted;
 };
 

@@ -297,6 +297,8 @@ check_notations() {
 	refuses 'import converts' -c -w due=01/15/2026
 	refuses 'import converts' -c -w due!=01/15/2026
 	refuses placeholders -c -w cost=N/A
+	kv-set o:9 '{"cost":"7"}'
+	prints 0 -c -w cost=N/A
 	for text in 5EUR 'kr 5,00' '$5.00'; do
 		refuses 'import converts' -c -w "price=$text"
 	done
