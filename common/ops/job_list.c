@@ -12,7 +12,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #define SOURCES 3u
 #define FACTS_MAX 96u /* bytes of a value, without the lock */
@@ -181,13 +180,21 @@ static bool add_if_recent(void *arg, struct slice key)
 	}
 	txn_here(names->t, &state);
 	x->reply->count++;
-	x->reply->version = MAX(x->reply->version, state.version);
 	if (state.version > x->after)
 		names->list[names->n++] = txn_copy(names->t, name);
 	return names->t->failed == 0;
 }
 
-/* Ceph has no version that bounds all, so there the states give one. */
+static uint64_t last_death(struct txn *t, struct slice prefix, uint64_t *last)
+{
+	struct txn_stats stats;
+
+	if (t->ops->last_death != NULL)
+		return t->ops->last_death(t, prefix, last);
+	txn_stats(t, &stats);
+	return *last = stats.version;
+}
+
 static int list_deaths(struct txn *t, const struct request *req,
 		       struct reply *reply)
 {
@@ -197,13 +204,10 @@ static int list_deaths(struct txn *t, const struct request *req,
 		.names = {.t = t, .rights = req->rights, .list = list},
 		.after = req->job.after,
 		.reply = reply};
-	struct txn_stats stats;
 	int r;
 
-	txn_stats(t, &stats);
-	reply->version = stats.in_ceph ? 0 : stats.version;
-	if (!stats.in_ceph && req->job.after >= stats.version)
-		return 0;
+	if (req->job.after >= last_death(t, req->range.prefix, &reply->version))
+		return t->failed;
 	reply->items = txn_alloc(t, limit * sizeof(*reply->items));
 	if (list == NULL || reply->items == NULL)
 		return txn_no_memory();

@@ -110,6 +110,11 @@ struct txn_ops {
 				 uint64_t keys, struct slice *tombstone);
 	/* See txn_renew(). */
 	void (*renew)(struct txn *t, struct slice key);
+	/* No write with the prefix has a version above *last yet, and later
+	 * ones will. Returns a bound on those that gave up a dead worker's job.
+	 * By default both are the store's version. */
+	uint64_t (*last_death)(struct txn *t, struct slice prefix,
+			       uint64_t *last);
 	/* A faster way to pick a key; false: there is none now. */
 	bool (*pick)(struct txn *t, struct slice *key);
 	int (*snapshot)(struct txn *t, const struct range *range,

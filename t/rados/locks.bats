@@ -268,4 +268,14 @@ die_in() {
 	notify_fifo go
 	ended 1 "$worker"
 	assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:{q}:new'"
+
+	# Without a later death, no dead letter is examined.
+	list='"op":"locks","prefix":"dead:{q}:","died":true'
+	version=$(talk "{$list}" | jq -r .version)
+	kv-set '{q}:b' x
+	run -1 kv-queue work --tries 1 '{q}:' false
+	assert_output --partial "moved to 'dead:{q}:b'"
+	refute_output --partial died
+	assert_equal "$(talk "{$list,\"after\":\"$version\"}" | jq .count)" 0
+	assert_equal "$(talk '{"op":"locks","from":"dead:{q}:n","died":true}' | jq -c '[.items[].value]')" '["{q}:new","{q}:old"]'
 }

@@ -17,8 +17,6 @@
 #include "txn/range.h"
 #include "types/part.h"
 
-#include <sys/param.h>
-
 /* Dead letters that may be listed for each ms of work, to take a tenth of it.
  */
 #define LISTED_PER_MS 20u
@@ -67,7 +65,7 @@ static int walk(struct deaths *d, kv *db, enum purpose purpose)
 			note_death(d, &reply.items[i], purpose);
 		d->listed += reply.count;
 		if (purpose == REMEMBER)
-			d->earlier = MAX(d->earlier, reply.version);
+			d->earlier = reply.version;
 		buf_clear(&from);
 		buf_append_slice(&from, reply.cursor);
 		if (buf_failed(&from))

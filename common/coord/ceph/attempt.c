@@ -262,6 +262,23 @@ static uint64_t do_mark(struct txn *t, struct slice key)
 	return ~MAX(cell->guard->floor, cell->guard->entry.tag.deleted);
 }
 
+/* Versions can be compared only within a tag. */
+static uint64_t do_last_death(struct txn *t, struct slice prefix,
+			      uint64_t *last)
+{
+	struct attempt *a = attempt_of(t);
+	struct cell *tag;
+
+	*last = 0;
+	if (!key_has_braces(prefix))
+		return UINT64_MAX;
+	tag = view_cell(a->view, NAME_TAG, key_tag(prefix));
+	if (!depend_on(a, tag))
+		return 0;
+	*last = MAX(tag->entry.version, tag->floor);
+	return tag->entry.tag.died;
+}
+
 /* ---- ranges ---- */
 
 static bool may_list(struct attempt *a, const struct range *range)
@@ -486,6 +503,8 @@ static void apply_changes(struct attempt *a, struct cell *const *cells,
 					 !entry_is_live(&cells[i]->entry, 0)))
 			continue;
 		view_put(a->view, cells[i], &e);
+		if (reply->job.died && cells[i]->guard != cells[i])
+			cells[i]->guard->entry.tag.died = e.version;
 		reply->wrote = true;
 	}
 	if (!reply->wrote)
@@ -527,6 +546,7 @@ static const struct txn_ops ops = {
 	.get = do_get,
 	.mark = do_mark,
 	.renew = do_renew,
+	.last_death = do_last_death,
 	.seek = do_seek,
 	.count = do_count,
 	.commit = do_commit,

@@ -113,6 +113,9 @@ struct entry {
 		struct {
 			uint64_t keys;
 			uint64_t deleted; /* version of its last deletion */
+			/* ... and of the last dead letter whose worker died.
+			 * Readers of layouts 1 and 2 keep it unchanged. */
+			uint64_t died;
 		} tag;
 		struct {
 			uint64_t number, count;
