@@ -62,6 +62,14 @@ export PYTHONDONTWRITEBYTECODE = 1
 ifeq ($(origin CC),default)
 CC := gcc
 endif
+# Clang builds the sanitized, covered and Arm programs, and runs the linters.
+CLANG ?= clang-22
+# The shell evaluates the condition, and takes an undefined macro for 0.
+IS_RECENT := $(shell echo $$(($$(echo '__GNUC__ >= 16 || __clang_major__ >= 22' | \
+	$(CC) -E -P -x c - 2>/dev/null || echo 0))))
+ifneq ($(and $(filter-out clean uninstall,$(or $(MAKECMDGOALS),all)),$(filter 0,$(IS_RECENT))),)
+$(error kv requires GCC 16 or later, which '$(CC)' is not: set CC to one, as the README describes)
+endif
 
 VERSION := 0.9.0
 # Its suites must still pass; see t/releases.
@@ -110,14 +118,13 @@ LUA_FIRST += -DKV_LUA_STATIC
 LUA_LIBS += -Wl,--wrap=luaS_newlstr
 endif
 
-# C23, under the name that the compilers of Debian 12 know too.
-CPPFLAGS_ALL = -std=gnu2x -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
+CPPFLAGS_ALL = -std=gnu23 -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
 	-iquote t/unit -include common/base/banned.h $(CPPFLAGS) $(filter -isystem%,$(FOUND))
 WARNINGS = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wwrite-strings -Wvla
 HARDENING = -fstack-protector-strong -fstack-clash-protection -fno-common \
 	-ffunction-sections -fdata-sections
-# An initializer must clear a whole union. From GCC 15 on, that takes a flag.
+# An initializer must clear a whole union. Clang does that without a flag.
 ZERO_UNIONS := $(shell flag=-fzero-init-padding-bits=unions; \
 	$(CC) $$flag -E -x c /dev/null >/dev/null 2>&1 && echo $$flag)
 # One set of objects serves the programs and the installed libraries. Only kv.h
