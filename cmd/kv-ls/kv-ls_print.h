@@ -23,7 +23,7 @@ struct listing {
 	struct kept {
 		struct level_entry entry;
 		char *name;
-	} * kept; /* to be sorted */
+	} *kept; /* to be sorted */
 	size_t nkept, cap, kept_bytes;
 };
 

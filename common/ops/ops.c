@@ -373,10 +373,7 @@ static int op_any_scan(struct txn *t, const struct request *req,
 		       : op_scan(t, req, reply);
 }
 
-#define WRITES_BLINDLY                                    \
-	{                                                 \
-		.tells_nothing = true, .writes_all = true \
-	}
+#define WRITES_BLINDLY {.tells_nothing = true, .writes_all = true}
 
 const struct operation operations[] = {
 	[OP_PING] = {ping, REACH_NOTHING, {true, true, .local = true}},

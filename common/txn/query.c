@@ -105,7 +105,7 @@ static int check_order(const struct search_query *q)
 			       "%s cannot be combined with sorting, values or "
 			       "snippets",
 			       q->summaries.data != NULL ? "a summary"
-			       : sums			 ? "a sum"
+			       : sums ? "a sum"
 				      : "counting by a member");
 	return search_parse_groups(q, &by, &summaries);
 }

@@ -136,12 +136,9 @@ static ssize_t on_take(nghttp2_session *session, int32_t stream, uint8_t *to,
 	return (ssize_t)n;
 }
 
-#define HEADER(name, value)                                                  \
-	{                                                                    \
-		(uint8_t *)(uintptr_t)(name), (uint8_t *)(uintptr_t)(value), \
-			sizeof(name) - 1, sizeof(value) - 1,                 \
-			NGHTTP2_NV_FLAG_NONE                                 \
-	}
+#define HEADER(name, value)                                           \
+	{(uint8_t *)(uintptr_t)(name), (uint8_t *)(uintptr_t)(value), \
+	 sizeof(name) - 1, sizeof(value) - 1, NGHTTP2_NV_FLAG_NONE}
 
 static void submit(struct connection *c)
 {

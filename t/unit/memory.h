@@ -108,8 +108,8 @@ static int memory_print(char **out, const char *fmt, va_list ap)
 	return n;
 }
 
-__attribute__((format(printf, 2, 3)))
-WRAPPED(int, asprintf, char **out, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) WRAPPED(int, asprintf, char **out,
+					      const char *fmt, ...)
 {
 	va_list ap;
 	int n;
@@ -121,8 +121,8 @@ WRAPPED(int, asprintf, char **out, const char *fmt, ...)
 }
 
 /* What asprintf() is called under _FORTIFY_SOURCE. */
-__attribute__((format(printf, 3, 4)))
-WRAPPED(int, __asprintf_chk, char **out, int flag, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) WRAPPED(int, __asprintf_chk, char **out,
+					      int flag, const char *fmt, ...)
 {
 	va_list ap;
 	int n;

@@ -117,14 +117,8 @@ static int test_main(const struct test *tests, int n, int argc, char **argv)
 	return failed != 0 || (argc > 1 && number == 0);
 }
 
-#define T(function)                                \
-	{                                          \
-		.name = #function, .run = function \
-	}
-#define T_FULL(function)                                              \
-	{                                                             \
-		.name = #function, .run = function, .full_only = true \
-	}
+#define T(function) {.name = #function, .run = function}
+#define T_FULL(function) {.name = #function, .run = function, .full_only = true}
 
 #define TEST_MAIN(...)                                                         \
 	int main(int argc, char **argv)                                        \

@@ -538,7 +538,7 @@ static void compare(struct sim_run *run, const struct hold *a, struct hold *b)
 {
 	const char *what = a->until_us > b->from_us ? "still held"
 			   : a->written > b->token  ? "used for a later write"
-			   : a->deleted		    ? "done"
+			   : a->deleted ? "done"
 					: judge_attempt(run->load.locks, a, b);
 
 	if (what != NULL)

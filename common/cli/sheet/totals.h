@@ -17,7 +17,7 @@ struct totals {
 	/* For each column with a decimal point, and then with a comma. */
 	struct totals_column {
 		double first, last, all, group;
-	} * sums;
+	} *sums;
 	uint64_t rows, group_rows; /* that were added */
 	uint64_t previous_first;   /* a hash of the last row's first cell */
 	bool has_groups;

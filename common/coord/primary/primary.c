@@ -597,7 +597,7 @@ static uint64_t deadline(const struct replica *r)
 static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
 		    struct request_owner *owner)
 {
-	static void (*const takers[])(struct primary * p,
+	static void (*const takers[])(struct primary *p,
 				      const struct frame *f) = {
 		[FRAME_FETCH] = primary_serve_fetch,
 		[FRAME_CHUNK] = primary_fetch_chunk,

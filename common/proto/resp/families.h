@@ -21,15 +21,22 @@
 
 /* The first members of struct command, in order. Any other may follow as a
  * designated initializer. */
-#define COMMAND(name_, run_, arity_, flags_, first, last, step, key_flags_,  \
-		group_, since_, tips_, summary_, partial_, ...)              \
-	{                                                                    \
-		.name = (name_), .run = (run_), .arity = (arity_),           \
-		.flags = (flags_), .first_key = (first), .last_key = (last), \
-		.key_step = (step), .key_flags = (key_flags_),               \
-		.group = (group_), .since = (since_), .tips = (tips_),       \
-		.summary = (summary_), .partial = (partial_), __VA_ARGS__    \
-	}
+#define COMMAND(name_, run_, arity_, flags_, first, last, step, key_flags_, \
+		group_, since_, tips_, summary_, partial_, ...)             \
+	{.name = (name_),                                                   \
+	 .run = (run_),                                                     \
+	 .arity = (arity_),                                                 \
+	 .flags = (flags_),                                                 \
+	 .first_key = (first),                                              \
+	 .last_key = (last),                                                \
+	 .key_step = (step),                                                \
+	 .key_flags = (key_flags_),                                         \
+	 .group = (group_),                                                 \
+	 .since = (since_),                                                 \
+	 .tips = (tips_),                                                   \
+	 .summary = (summary_),                                             \
+	 .partial = (partial_),                                             \
+	 __VA_ARGS__}
 
 #define KEYLESS(name, run, arity, flags, ...) \
 	COMMAND(name, run, arity, flags, 0, 0, 0, 0, __VA_ARGS__)
@@ -39,10 +46,7 @@
 	COMMAND(name, NULL, arity, 0, 0, 0, 0, 0, group, since, "", summary, \
 		NULL, .subcommands = (list), .absent = (lacks))
 
-#define COMMANDS_END         \
-	{                    \
-		.name = NULL \
-	}
+#define COMMANDS_END {.name = NULL}
 
 extern const struct command hash_commands[];
 

@@ -14,7 +14,7 @@ struct summaries {
 		struct where_item item;
 		struct totalling total; /* either, by the item's function */
 		struct extremes extremes;
-	} * list;
+	} *list;
 };
 
 /* Release them in any case. A fork has the same members, and no groups. */

@@ -12,7 +12,7 @@ struct every {
 	struct every_hit {
 		uint32_t doc; /* within its chunk */
 		uint32_t group;
-	} * list;
+	} *list;
 	size_t n;
 	struct buf memory, runs;
 	size_t key_bytes;
@@ -22,7 +22,7 @@ struct every {
 		double score;
 		uint32_t n;
 		uint32_t at; /* of its next hit in the result */
-	} * groups;
+	} *groups;
 	uint32_t ngroups;
 	uint32_t *slots; /* a hash table of their numbers + 1 */
 	uint32_t mask;

@@ -180,8 +180,8 @@ static bool is_operator(const struct parser *p, struct slice operator)
 	const char *end = p->at + operator.len;
 
 	return !p->plain &&
-	       slice_has_prefix(
-		       slice_of(p->at, (size_t)(p->end - p->at)), operator) &&
+	       slice_has_prefix(slice_of(p->at, (size_t)(p->end - p->at)),
+				operator) &&
 	       ends_chunk(p, end);
 }
 

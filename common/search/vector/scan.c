@@ -231,7 +231,7 @@ static uint32_t scan_neon(const struct probe *p, const char *block, float least,
 	const char *codes = block;
 
 	for (unsigned t = 0; t < p->dims / 4; t += 4, codes += 64) {
-		const uint8_t(*tables)[16] = p->tables + t;
+		const uint8_t (*tables)[16] = p->tables + t;
 		uint8x16_t low = vaddq_u8(look_up(tables, codes),
 					  look_up(tables + 2, codes + 32));
 		uint8x16_t high = vaddq_u8(look_up(tables, codes + 16),

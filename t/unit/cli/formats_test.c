@@ -117,7 +117,7 @@ static const char *load(struct reader_options options, struct slice text)
 static void random_text(struct buf *b, size_t min, bool one_line)
 {
 	static const char *const pieces[] = {
-		"a", "007", " ", ",", ";",  "\"", "'", "\\",  "#",  "=", "$x",
+		"a", "007", " ", ",", ";",  "\"", "'",	"\\",  "#",  "=", "$x",
 		"{", "]",   ":", "é", "上", "я",  "😀", "\\n", "\t", "\n"};
 	size_t n = sizeof(pieces) / sizeof(pieces[0]) - (one_line ? 2 : 0);
 

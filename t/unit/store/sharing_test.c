@@ -29,7 +29,7 @@
 static struct {
 	unsigned begun, synced, acknowledged;
 	ino_t written_to; /* by the round that has begun */
-} * rounds;
+} *rounds;
 
 static char top[64], db[80];
 static struct store *writer;

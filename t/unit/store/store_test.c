@@ -453,7 +453,7 @@ static void jobs_overlap_also_after_a_restart(void)
 static int bulk(int from, int n, const char *value)
 {
 	struct change *c = calloc((size_t)n, sizeof(*c));
-	char(*keys)[16] = calloc((size_t)n, sizeof(*keys));
+	char (*keys)[16] = calloc((size_t)n, sizeof(*keys));
 	struct request req = {
 		.op = OP_BULK_SET, .changes = c, .nchanges = (size_t)n};
 	int r;
