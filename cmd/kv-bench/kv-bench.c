@@ -51,7 +51,7 @@ static void bench_options_init(struct bench *b)
 		.runs = 1,
 		.writes = 5000,
 	};
-	(void)!mix_parse(&b->plan.mix, "get:90,set:10");
+	(void)mix_parse(&b->plan.mix, "get:90,set:10");
 }
 
 /* "1,20,300"; each from min to max. */

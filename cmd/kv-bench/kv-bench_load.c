@@ -300,7 +300,7 @@ static int visit(const struct bench *b, const struct stop *stop,
 	plan.clients = clients;
 	plan.threads = clients < plan.threads ? clients : plan.threads;
 	plan.batch = stop->batch;
-	(void)!mix_parse(&plan.mix, stop->mix);
+	(void)mix_parse(&plan.mix, stop->mix);
 	return bench_step(&plan, label, 1, report);
 }
 

@@ -90,7 +90,7 @@ static int check_synchronised(const char *dir, struct fs *fs)
 	const char *raft;
 	int r = 0;
 
-	(void)!quorum_members_dir(dir, fs, &members);
+	(void)quorum_members_dir(dir, fs, &members);
 	raft = members != NULL ? members : dir;
 	if (primary_state_load(&state, fs, raft) == 0 &&
 	    primary_state_is_superseded(&state))

@@ -284,7 +284,7 @@ int archive_begin(struct archive *a, const struct summary *s, struct volume *v)
 void archive_abort(struct archive *a, struct volume *v)
 {
 	if (v->pack != NULL)
-		(void)!fs_unlink(a->fs, v->pack->path);
+		(void)fs_unlink(a->fs, v->pack->path);
 	volume_release(v);
 }
 

@@ -43,28 +43,28 @@ struct archive {
 void archive_release(struct archive *a);
 
 /* Creates the directory if need be. KV_EUSAGE: it holds something else. */
-MUST_CHECK int archive_create(struct archive *a);
+[[nodiscard]] int archive_create(struct archive *a);
 /* Removes what a crash left. Only while no other writer is at work. */
-MUST_CHECK int archive_clean(struct archive *a);
+[[nodiscard]] int archive_clean(struct archive *a);
 
-MUST_CHECK int archive_list(struct archive *a);
+[[nodiscard]] int archive_list(struct archive *a);
 /* The same, but KV_EDATA if there is no backup. */
-MUST_CHECK int archive_list_some(struct archive *a);
+[[nodiscard]] int archive_list_some(struct archive *a);
 
 /* Opens the file and reads its summary. Release *v whatever it returns. */
-MUST_CHECK int archive_open(struct archive *a, struct archive_member m,
-			    struct volume *v);
-MUST_CHECK int archive_summary(struct archive *a, struct archive_member m,
-			       struct summary *out);
+[[nodiscard]] int archive_open(struct archive *a, struct archive_member m,
+			       struct volume *v);
+[[nodiscard]] int archive_summary(struct archive *a, struct archive_member m,
+				  struct summary *out);
 /* The same as archive_open(), and reads its directory. */
-MUST_CHECK int archive_read(struct archive *a, struct archive_member m,
-			    struct volume *v);
+[[nodiscard]] int archive_read(struct archive *a, struct archive_member m,
+			       struct volume *v);
 
 /* Begins a file with this summary, which may still change. Committing or
  * aborting releases it; aborting one that is released does nothing. */
-MUST_CHECK int archive_begin(struct archive *a, const struct summary *s,
-			     struct volume *v);
-MUST_CHECK int archive_commit(struct archive *a, struct volume *v);
+[[nodiscard]] int archive_begin(struct archive *a, const struct summary *s,
+				struct volume *v);
+[[nodiscard]] int archive_commit(struct archive *a, struct volume *v);
 void archive_abort(struct archive *a, struct volume *v);
 
 /* The user who owns all listed backups; otherwise 0. */
@@ -72,12 +72,12 @@ uid_t archive_find_owner(const struct archive *a);
 
 /* Writes what the merger has into a base that was begun, and counts its
  * entries and lost values in the summary. */
-MUST_CHECK int archive_fill_base(struct volume *v, struct merger *m);
+[[nodiscard]] int archive_fill_base(struct volume *v, struct merger *m);
 struct merger archive_merger(struct archive *a, const char *spool_dir);
 
 /* Durably prunes all files before the base of that number, and removes them
  * unless the archive is being read. */
-MUST_CHECK int archive_remove_before(struct archive *a, uint64_t number);
+[[nodiscard]] int archive_remove_before(struct archive *a, uint64_t number);
 
 /* The file's path, followed by `extra`; the caller frees it. NULL: no memory.
  */
@@ -85,8 +85,8 @@ char *archive_path(const struct archive *a, struct archive_member m,
 		   const char *extra);
 
 /* Durably replaces the member by a copy of the file at `source`. */
-MUST_CHECK int archive_import(struct archive *a, struct archive_member m,
-			      const char *source);
+[[nodiscard]] int archive_import(struct archive *a, struct archive_member m,
+				 const char *source);
 
 bool archive_has(const struct archive *a, uint64_t number);
 

@@ -30,11 +30,11 @@ struct capture_options {
  * 0 or KV_E... with err_text(). KV_EDAMAGED may mean that the backup is
  * complete, except for values that the store has lost.
  */
-MUST_CHECK int capture(struct archive *a, const struct capture_options *o);
+[[nodiscard]] int capture(struct archive *a, const struct capture_options *o);
 
 /* The ID by which an archive knows the store; 0 if it has none. KV_EPERM, and
  * 0, if the user may not learn it. *is_denied: the user may not read the log.
  */
-MUST_CHECK int capture_identify(kv *db, uint64_t *id, bool *is_denied);
+[[nodiscard]] int capture_identify(kv *db, uint64_t *id, bool *is_denied);
 
 #endif

@@ -21,8 +21,8 @@ struct part_numbers {
 };
 
 /* Adds an item of a scan that has `part`. */
-MUST_CHECK int collections_add(struct sorter *s, struct part_numbers *n,
-			       const struct item *item);
+[[nodiscard]] int collections_add(struct sorter *s, struct part_numbers *n,
+				  const struct item *item);
 
 /* The type and count of the entry's collection. False: it is a string. */
 bool collections_describe(unsigned flags, struct slice value, struct part *p);
@@ -44,9 +44,9 @@ typedef int collections_part_fn(void *arg, const struct item *item);
 
 /* Reads the collection of an entry. *intact becomes false if elements are
  * missing or damaged; some parts may have been passed on by then. */
-MUST_CHECK int collections_read(struct subkeys *s, const struct entry *head,
-				collections_part_fn *fn, void *arg,
-				bool *intact);
+[[nodiscard]] int collections_read(struct subkeys *s, const struct entry *head,
+				   collections_part_fn *fn, void *arg,
+				   bool *intact);
 
 static inline bool collections_is_chunked(unsigned flags, struct slice value)
 {
@@ -54,8 +54,8 @@ static inline bool collections_is_chunked(unsigned flags, struct slice value)
 }
 
 /* Reads the value of a chunked string into `out`. *intact as above. */
-MUST_CHECK int collections_read_string(struct subkeys *s, struct slice head,
-				       struct buf *out, bool *intact);
+[[nodiscard]] int collections_read_string(struct subkeys *s, struct slice head,
+					  struct buf *out, bool *intact);
 
 void subkeys_release(struct subkeys *s);
 

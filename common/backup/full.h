@@ -10,8 +10,8 @@
 #include "cli/progress.h"
 
 /* Adds a VOLUME_FULL, and says why and what it guarantees. 0 or KV_E... */
-MUST_CHECK int full_backup(struct recorder *r, kv *db,
-			   const struct profile *profile, const char *why,
-			   struct progress_line *progress);
+[[nodiscard]] int full_backup(struct recorder *r, kv *db,
+			      const struct profile *profile, const char *why,
+			      struct progress_line *progress);
 
 #endif

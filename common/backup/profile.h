@@ -16,9 +16,9 @@ struct profile {
 };
 
 /* Asks the store. 0, or KV_E... with err_text(). */
-MUST_CHECK int profile_read(kv *db, struct profile *out);
+[[nodiscard]] int profile_read(kv *db, struct profile *out);
 
 /* The same for its token floor. */
-MUST_CHECK int profile_floor(kv *db, uint64_t *floor);
+[[nodiscard]] int profile_floor(kv *db, uint64_t *floor);
 
 #endif

@@ -16,6 +16,6 @@
  *
  * It may run beside capture(), with a struct archive of its own. 0 or KV_E...
  */
-MUST_CHECK int prune(struct archive *a, uint64_t keep);
+[[nodiscard]] int prune(struct archive *a, uint64_t keep);
 
 #endif

@@ -59,20 +59,20 @@ struct recorder {
 
 /* Finds the end of the archive, which must be listed. If that is unusable, it
  * warns, and a base is next. */
-MUST_CHECK int recorder_init(struct recorder *r, struct archive *a);
+[[nodiscard]] int recorder_init(struct recorder *r, struct archive *a);
 
 /* The archive goes on with a base of the store that it was restored into. */
 void recorder_change_store(struct recorder *r, uint64_t id);
 
 /* KV_EDATA: the archive is another store's. An `id` of 0 is unknown. */
-MUST_CHECK int recorder_check_store(const struct recorder *r, uint64_t id);
+[[nodiscard]] int recorder_check_store(const struct recorder *r, uint64_t id);
 int recorder_refuse_store(const struct recorder *r);
 
-MUST_CHECK int recorder_take(struct recorder *r,
-			     const struct recorder_step *step);
+[[nodiscard]] int recorder_take(struct recorder *r,
+				const struct recorder_step *step);
 
 /* Adds to a commit that the file already has. */
-MUST_CHECK int recorder_add(struct recorder *r, const struct entry *e);
+[[nodiscard]] int recorder_add(struct recorder *r, const struct entry *e);
 
 /* Whether the file has a base or commits; and whether it should end. */
 bool recorder_has_news(const struct recorder *r);
@@ -80,8 +80,8 @@ bool recorder_is_full(const struct recorder *r);
 
 /* Completes the file at its last position, if it has one. The store was still
  * there at `until_ms`, which may be 0. */
-MUST_CHECK int recorder_seal(struct recorder *r, uint64_t until_ms,
-			     uint64_t floor);
+[[nodiscard]] int recorder_seal(struct recorder *r, uint64_t until_ms,
+				uint64_t floor);
 
 /* Enters the clocks' readings into a summary that has its until_ms. */
 void recorder_read_clocks(const struct recorder *r, struct summary *s);

@@ -19,8 +19,8 @@ struct records_decoder {
 };
 
 /* Takes a FEED_DICTIONARY. If the set is full, the oldest goes. */
-MUST_CHECK int records_decoder_add(struct records_decoder *d,
-				   struct slice bytes);
+[[nodiscard]] int records_decoder_add(struct records_decoder *d,
+				      struct slice bytes);
 void records_decoder_release(struct records_decoder *d);
 
 struct record_parser {
@@ -42,13 +42,13 @@ struct record_parser {
 };
 
 /* 0, KV_EDAMAGED or KV_ENOMEM, with err_text(). */
-MUST_CHECK int records_parse(struct record_parser *p, uint64_t seed,
-			     struct slice bytes);
+[[nodiscard]] int records_parse(struct record_parser *p, uint64_t seed,
+				struct slice bytes);
 
 /* The entry of the item that was decoded at `at`; it borrows those bytes, or
  * the decoder's. 1; 0: an archive leaves that key out; KV_E... */
-MUST_CHECK int records_entry(struct records_decoder *d, const char *at,
-			     struct stored_item *item, struct entry *out);
+[[nodiscard]] int records_entry(struct records_decoder *d, const char *at,
+				struct stored_item *item, struct entry *out);
 
 /* A job's delay is an entry for its lock's key, with the job's version and no
  * value, which expires when the job is due. `key` gets that key. */

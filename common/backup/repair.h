@@ -23,7 +23,7 @@ struct repair_options {
 /* Call it between two files. It reads the archive's latest state, and leaves
  * the number of values that still lack in r->last.lost. After a stop it has
  * changed nothing. 0 or KV_E... with err_text(). */
-MUST_CHECK int repair_archive(struct recorder *r,
-			      const struct repair_options *o);
+[[nodiscard]] int repair_archive(struct recorder *r,
+				 const struct repair_options *o);
 
 #endif

@@ -13,16 +13,16 @@
 /* A dump (cli/dump.h) of the keys with the prefix, in all databases or only in
  * database 0. After a failure it lacks its last line, and may lack its first.
  */
-MUST_CHECK int report_dump(struct archive *a, struct moment at,
-			   struct slice prefix, bool database_0,
-			   struct out *out);
+[[nodiscard]] int report_dump(struct archive *a, struct moment at,
+			      struct slice prefix, bool database_0,
+			      struct out *out);
 
 /* A line for each period and each gap. KV_EDAMAGED after all of them. */
-MUST_CHECK int report_periods(struct archive *a, bool json, struct out *out);
+[[nodiscard]] int report_periods(struct archive *a, bool json, struct out *out);
 
 /* A line for each change of the key, oldest first. KV_ENOTFOUND: it has none.
  * KV_EDAMAGED after all of them: files are missing. */
-MUST_CHECK int report_key(struct archive *a, struct slice key, bool json,
-			  struct out *out);
+[[nodiscard]] int report_key(struct archive *a, struct slice key, bool json,
+			     struct out *out);
 
 #endif

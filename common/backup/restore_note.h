@@ -35,9 +35,9 @@ bool restore_note_read_latest(const struct archive *a,
 /* `at`, or for MOMENT_LATEST the state of the last ordinary backup. */
 struct moment restore_note_resolve(const struct archive *a, struct moment at);
 /* 0 or KV_E... with err_text(). */
-MUST_CHECK int restore_note_write(const struct archive *a,
-				  const struct restore_note *note);
-MUST_CHECK int restore_note_remove(const struct archive *a, uint64_t store);
+[[nodiscard]] int restore_note_write(const struct archive *a,
+				     const struct restore_note *note);
+[[nodiscard]] int restore_note_remove(const struct archive *a, uint64_t store);
 
 /* For the writer of a listed archive. Whether some store may continue it; the
  * notes of those that no longer may are removed. */

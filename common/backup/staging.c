@@ -84,7 +84,7 @@ static int replace_link(struct archive *a, struct archive_member base,
 	if (r == 0)
 		r = archive_import(a, base, staged);
 	if (r == 0) {
-		(void)!fs_unlink(a->fs, staged);
+		(void)fs_unlink(a->fs, staged);
 		(void)rmdir(dirname(staged));
 		return 0;
 	}
@@ -122,7 +122,7 @@ int staging_commit(struct staging *s, struct archive *a, uint64_t number,
 	if (r == 0)
 		r = replace_link(a, base, staged);
 	else if (staged != NULL)
-		(void)!fs_unlink(a->fs, staged);
+		(void)fs_unlink(a->fs, staged);
 	free(path);
 	free(staged);
 	return r;

@@ -23,7 +23,7 @@ extern const char *_Atomic staging_last_dir;
 
 /* KV_EFULL: the spool directory would not survive a reboot, or `a` is being
  * read. Close *s whatever it returns. */
-MUST_CHECK int staging_open(struct staging *s, const struct archive *a);
+[[nodiscard]] int staging_open(struct staging *s, const struct archive *a);
 void staging_close(struct staging *s);
 
 /* KV_EFULL, with a text that asks for another spool directory. */
@@ -31,10 +31,10 @@ int staging_refuse_spool(const struct archive *a);
 
 /* Makes that base the first file of `a`. The files before it have `freed`
  * bytes; if it would not fit in their place, it is KV_EFULL and they stay. */
-MUST_CHECK int staging_commit(struct staging *s, struct archive *a,
-			      uint64_t number, uint64_t freed);
+[[nodiscard]] int staging_commit(struct staging *s, struct archive *a,
+				 uint64_t number, uint64_t freed);
 
 /* Completes a commit that was interrupted, if any. It lists the archive. */
-MUST_CHECK int staging_resume(struct archive *a);
+[[nodiscard]] int staging_resume(struct archive *a);
 
 #endif

@@ -26,17 +26,17 @@ struct stream {
 
 /* KV_EUSAGE: the store has no change log. KV_EDATA: the recorder's archive is
  * another store's. KV_EPERM: see stream_check_rights(). */
-MUST_CHECK int stream_open(struct stream *s, kv *db, uint64_t id,
-			   const struct recorder *r);
+[[nodiscard]] int stream_open(struct stream *s, kv *db, uint64_t id,
+			      const struct recorder *r);
 
 /* KV_EPERM if the user may not read all keys: a change stream would silently
  * leave the others out. */
-MUST_CHECK int stream_check_rights(kv *db);
+[[nodiscard]] int stream_check_rights(kv *db);
 
 /* Translates a change that arrived at `now_ms`, or NULL for a heartbeat. The
  * step borrows from the change and the stream. */
-MUST_CHECK int stream_take(struct stream *s, const struct reply *change,
-			   uint64_t now_ms, struct recorder_step *step);
+[[nodiscard]] int stream_take(struct stream *s, const struct reply *change,
+			      uint64_t now_ms, struct recorder_step *step);
 
 /* Gets each step; it may use the kv. `step` is NULL if the server only showed
  * that it is alive. A result other than 0 ends the stream and is returned. */
@@ -44,14 +44,15 @@ typedef int stream_step_fn(void *arg, struct recorder_step *step);
 
 /* Reads from any front end until `fn` or an error ends it. `after` is NULL for
  * a base. Some step reports a position of at least `goal` without delay. */
-MUST_CHECK int stream_read(struct stream *s, kv *db,
-			   const struct feed_position *after, uint64_t goal,
-			   stream_step_fn *fn, void *arg);
+[[nodiscard]] int stream_read(struct stream *s, kv *db,
+			      const struct feed_position *after, uint64_t goal,
+			      stream_step_fn *fn, void *arg);
 
 /* A change stream has no locks, so the delays of its jobs are looked up. `jobs`
  * collects the entries that may be jobs. The second adds their delays to the
  * recorder's file, and empties it. */
 void stream_note_job(struct buf *jobs, const struct entry *e);
-MUST_CHECK int stream_add_delays(struct buf *jobs, kv *db, struct recorder *r);
+[[nodiscard]] int stream_add_delays(struct buf *jobs, kv *db,
+				    struct recorder *r);
 
 #endif

@@ -34,7 +34,7 @@ struct timeline {
 };
 
 /* Reads all summaries. Missing and damaged files are no error here. */
-MUST_CHECK int timeline_read(struct timeline *t, struct archive *a);
+[[nodiscard]] int timeline_read(struct timeline *t, struct archive *a);
 void timeline_release(struct timeline *t);
 
 /* What timeline_read() found of a member of a period. */
@@ -72,8 +72,8 @@ struct point {
 
 /* KV_EDATA: no period has the moment. KV_EDAMAGED: a file that may have it is
  * missing or damaged. KV_EUSAGE: it is ambiguous without a->choice. */
-MUST_CHECK int timeline_find(const struct timeline *t, struct archive *a,
-			     struct moment at, struct point *out);
+[[nodiscard]] int timeline_find(const struct timeline *t, struct archive *a,
+				struct moment at, struct point *out);
 
 /* The moment that keeps meaning this state when the archive grows. */
 struct moment timeline_pin(const struct archive *a, const struct point *p);
@@ -84,7 +84,7 @@ void timeline_name_latest(const struct timeline *t, const struct archive *a,
 			  char text[TIME_TEXT_MAX]);
 
 /* Adds the runs of that state to the merger. */
-MUST_CHECK int timeline_merge(struct archive *a, const struct point *p,
-			      struct merger *m);
+[[nodiscard]] int timeline_merge(struct archive *a, const struct point *p,
+				 struct merger *m);
 
 #endif

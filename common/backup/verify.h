@@ -7,10 +7,10 @@
 #include "backup/archive.h"
 
 /* Values that the store had lost are no error here. */
-MUST_CHECK int verify_member(struct archive *a, struct archive_member m);
+[[nodiscard]] int verify_member(struct archive *a, struct archive_member m);
 
 /* Warns about each missing or damaged file, and is KV_EDAMAGED if there is one.
  * The archive must be listed. */
-MUST_CHECK int verify_archive(struct archive *a);
+[[nodiscard]] int verify_archive(struct archive *a);
 
 #endif

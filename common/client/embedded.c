@@ -55,7 +55,7 @@ static int run_request(struct embedded *e, const struct request *req,
 		/* Only tombstones of expired keys can be waiting. If they are
 		 * rolled back, the floor covers those keys. */
 		if (store_waiting(e->store) != 0)
-			(void)!store_sync(e->store);
+			(void)store_sync(e->store);
 		store_raise_expiry_floor(e->store);
 		return 0;
 	}
@@ -183,8 +183,8 @@ static void embedded_close(struct transport *t)
 	/* Every write was synced when it was answered, so neither failure can
 	 * lose one; upkeep that failed is tried again by the next owner. */
 	if (e->wrote)
-		(void)!store_maintain(e->store);
-	(void)!store_close(e->store);
+		(void)store_maintain(e->store);
+	(void)store_close(e->store);
 	if (e->index != NULL)
 		e->free_index(e->index);
 	free(e);

@@ -27,6 +27,6 @@ void subscriber_request_history(kv *db)
 	    !dir_has_flag(where.dir, DIR_ON_DEMAND) ||
 	    kv_open(&server, &where) != 0)
 		return;
-	(void)!client_ask(server, &req, &reply);
+	(void)client_ask(server, &req, &reply);
 	kv_close(server);
 }

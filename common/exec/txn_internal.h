@@ -166,10 +166,11 @@ void backlog_remove_met(struct store_txn *x);
 
 /* *answered: the write was done before, and the reply is there. Or why it must
  * not be done. */
-MUST_CHECK int dedup_answered(struct store_txn *x, const struct request *req,
-			      bool *answered);
+[[nodiscard]] int dedup_answered(struct store_txn *x, const struct request *req,
+				 bool *answered);
 /* Adds the change that remembers what came of the write. */
-MUST_CHECK int dedup_remember(struct store_txn *x, const struct request *req);
+[[nodiscard]] int dedup_remember(struct store_txn *x,
+				 const struct request *req);
 /* After a retry has written nothing, with that result; returns the result for
  * the client. */
 int dedup_remember_retry(struct store_txn *x, const struct request *req,
@@ -213,13 +214,14 @@ void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at);
 void txn_do_end_snapshot(struct txn *t, uint64_t id);
 
 /* dimension_check() and dimension_update() within a transaction. */
-MUST_CHECK int dimension_admit(struct store_txn *x, const struct request *req,
-			       struct vector_use use);
+[[nodiscard]] int dimension_admit(struct store_txn *x,
+				  const struct request *req,
+				  struct vector_use use);
 
 /* ---- demand.c: for a store that is opened on demand ---- */
 
 /* Brings what the request needs into the index. */
-MUST_CHECK int demand_request(struct store *s, const struct request *req);
+[[nodiscard]] int demand_request(struct store *s, const struct request *req);
 /* Whether it is a scan, count or prefix delete that can run on the segments'
  * indexes instead, in bounded memory, with stream_txn_ops. */
 bool demand_streams(const struct store *s, const struct request *req);

@@ -24,7 +24,7 @@ bool ballast_owns_file(const char *name);
 
 /* Creates the missing files and resizes the ballast. 0, or -errno after it has
  * taken what was free. */
-MUST_CHECK int ballast_fill(struct fs *fs, const char *dir, uint64_t size);
+[[nodiscard]] int ballast_fill(struct fs *fs, const char *dir, uint64_t size);
 
 uint64_t ballast_size(struct fs *fs, const char *dir);
 

@@ -22,8 +22,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define MUST_CHECK __attribute__((warn_unused_result))
-
 struct fs;
 struct file;
 
@@ -154,36 +152,36 @@ static inline bool fs_is_exhausted(ssize_t r)
 	return r == -EMFILE || r == -ENFILE || r == -ENOMEM;
 }
 
-static inline MUST_CHECK int fs_open(struct fs *fs, const char *path, int flags,
-				     struct file **out)
+[[nodiscard]] static inline int fs_open(struct fs *fs, const char *path,
+					int flags, struct file **out)
 {
 	return fs->ops->open(fs, path, flags, out);
 }
 
-static inline MUST_CHECK int fs_rename(struct fs *fs, const char *from,
-				       const char *to)
+[[nodiscard]] static inline int fs_rename(struct fs *fs, const char *from,
+					  const char *to)
 {
 	return fs->ops->rename(fs, from, to);
 }
 
-static inline MUST_CHECK int fs_unlink(struct fs *fs, const char *path)
+[[nodiscard]] static inline int fs_unlink(struct fs *fs, const char *path)
 {
 	return fs->ops->unlink(fs, path);
 }
 
-static inline MUST_CHECK int fs_mkdir(struct fs *fs, const char *path)
+[[nodiscard]] static inline int fs_mkdir(struct fs *fs, const char *path)
 {
 	return fs->ops->mkdir(fs, path);
 }
 
-static inline MUST_CHECK int fs_sync_dir(struct fs *fs, const char *path)
+[[nodiscard]] static inline int fs_sync_dir(struct fs *fs, const char *path)
 {
 	return fs->ops->sync_dir(fs, path);
 }
 
 /* Makes the directory's own name durable. If its parent cannot be read or does
  * not support syncs, the directory's whole file system is synced instead. */
-MUST_CHECK int fs_sync_parent(struct fs *fs, const char *dir);
+[[nodiscard]] int fs_sync_parent(struct fs *fs, const char *dir);
 
 /* Whether a directory entry is one that file systems, volume managers and file
  * servers put into an empty volume, such as lost+found. */
@@ -222,14 +220,14 @@ static inline uint64_t fs_free_inodes(struct fs *fs, const char *dir)
 					    : UINT64_MAX;
 }
 
-static inline MUST_CHECK int fs_list(struct fs *fs, const char *path,
-				     fs_list_fn *fn, void *arg)
+[[nodiscard]] static inline int fs_list(struct fs *fs, const char *path,
+					fs_list_fn *fn, void *arg)
 {
 	return fs->ops->list(fs, path, fn, arg);
 }
 
-static inline MUST_CHECK int fs_identify(struct fs *fs, const char *path,
-					 struct fs_identity *out)
+[[nodiscard]] static inline int fs_identify(struct fs *fs, const char *path,
+					    struct fs_identity *out)
 {
 	return fs->ops->identify(fs, path, out);
 }
@@ -273,9 +271,10 @@ static inline bool fs_same(const struct fs_identity *a,
 #define FS_NOTE_AT (FS_OWNER_MAX - 1)
 #define LOCK_RETRY_MS 10 /* between attempts at a lock of another process */
 
-static inline MUST_CHECK int fs_lock(struct fs *fs, const char *dir,
-				     const char *owner, enum fs_company company,
-				     struct fs **out)
+[[nodiscard]] static inline int fs_lock(struct fs *fs, const char *dir,
+					const char *owner,
+					enum fs_company company,
+					struct fs **out)
 {
 	return fs->ops->lock(fs, dir, owner, company, out);
 }
@@ -290,7 +289,7 @@ static inline void fs_unlock(struct fs *fs)
 
 /* A descriptor to append to a text file in a store's directory, opened with the
  * care of fs_open() and made like a new file there; or -errno. */
-MUST_CHECK int fs_open_log(const char *path);
+[[nodiscard]] int fs_open_log(const char *path);
 
 /* For a file that was not made through fs_open(), such as a socket: gives it,
  * if it is new and ours, what a new file in a locked directory takes. */
@@ -299,36 +298,36 @@ void fs_adopt(const char *path);
 /* Changes the owner of a file that is new and ours, if the process may. */
 void fs_give(const char *path, uid_t owner);
 
-static inline MUST_CHECK ssize_t file_pread(struct file *f, void *buf,
-					    size_t len, uint64_t off)
+[[nodiscard]] static inline ssize_t file_pread(struct file *f, void *buf,
+					       size_t len, uint64_t off)
 {
 	return f->ops->pread(f, buf, len, off);
 }
 
-static inline MUST_CHECK int file_pwrite(struct file *f, const void *buf,
-					 size_t len, uint64_t off)
+[[nodiscard]] static inline int file_pwrite(struct file *f, const void *buf,
+					    size_t len, uint64_t off)
 {
 	return f->ops->pwrite(f, buf, len, off);
 }
 
-static inline MUST_CHECK int file_sync(struct file *f)
+[[nodiscard]] static inline int file_sync(struct file *f)
 {
 	return f->ops->sync(f);
 }
 
-static inline MUST_CHECK int file_size(struct file *f, uint64_t *size)
+[[nodiscard]] static inline int file_size(struct file *f, uint64_t *size)
 {
 	return f->ops->size(f, size);
 }
 
-static inline MUST_CHECK int file_truncate(struct file *f, uint64_t size)
+[[nodiscard]] static inline int file_truncate(struct file *f, uint64_t size)
 {
 	return f->ops->truncate(f, size);
 }
 
 /* Truncates the file so that its blocks can be used at once. ext4 reuses them
  * only after a journal commit. */
-static inline MUST_CHECK bool file_release(struct file *f, uint64_t size)
+[[nodiscard]] static inline bool file_release(struct file *f, uint64_t size)
 {
 	return file_truncate(f, size) == 0 && file_sync(f) == 0;
 }
@@ -336,16 +335,16 @@ static inline MUST_CHECK bool file_release(struct file *f, uint64_t size)
 /* Gives these new bytes disk space without writing them; they read as zeros.
  * The first write to each then also changes the file system's metadata.
  * -EOPNOTSUPP: write zeros instead. */
-static inline MUST_CHECK int file_allocate(struct file *f, uint64_t off,
-					   uint64_t len)
+[[nodiscard]] static inline int file_allocate(struct file *f, uint64_t off,
+					      uint64_t len)
 {
 	return f->ops->allocate != NULL ? f->ops->allocate(f, off, len)
 					: -EOPNOTSUPP;
 }
 
 /* Frees the disk space of these bytes, which read as zeros from now on. */
-static inline MUST_CHECK int file_punch(struct file *f, uint64_t off,
-					uint64_t len)
+[[nodiscard]] static inline int file_punch(struct file *f, uint64_t off,
+					   uint64_t len)
 {
 	return f->ops->punch != NULL ? f->ops->punch(f, off, len) : -EOPNOTSUPP;
 }
@@ -364,8 +363,8 @@ static inline MUST_CHECK int file_punch(struct file *f, uint64_t off,
  * passes on what is not for it. Threads that read maps must not block the
  * signal.
  */
-static inline MUST_CHECK int file_map(struct file *f, size_t len,
-				      const void **out)
+[[nodiscard]] static inline int file_map(struct file *f, size_t len,
+					 const void **out)
 {
 	return f->ops->map(f, len, out);
 }
@@ -381,8 +380,8 @@ static inline MUST_CHECK int file_map(struct file *f, size_t len,
  * To repair a page that cannot be read, write all of it at once, for a part
  * would have to read the rest: FS_DIRECT_ALIGN bytes at a multiple of it.
  */
-static inline MUST_CHECK int file_remap(struct file *f, const void *base,
-					uint64_t off, size_t len)
+[[nodiscard]] static inline int file_remap(struct file *f, const void *base,
+					   uint64_t off, size_t len)
 {
 	return f->ops->remap(f, base, off, len);
 }
@@ -443,7 +442,7 @@ static inline void file_unpin(struct file *f, const char *path)
 }
 
 /* The file keeps a descriptor again, as after fs_open(). */
-static inline MUST_CHECK int file_pin(struct file *f)
+[[nodiscard]] static inline int file_pin(struct file *f)
 {
 	return f->ops->pin != NULL ? f->ops->pin(f) : 0;
 }
@@ -451,7 +450,8 @@ static inline MUST_CHECK int file_pin(struct file *f)
 /* Opens the same file again, so that two syncs can run at once. Each of the two
  * then reports any failed writeback that happens while it is open. -EOPNOTSUPP
  * where one sync could hide a failure from the other. */
-static inline MUST_CHECK int file_open_again(struct file *f, struct file **out)
+[[nodiscard]] static inline int file_open_again(struct file *f,
+						struct file **out)
 {
 	return f->ops->open_again(f, out);
 }
@@ -469,23 +469,24 @@ static inline void file_close(struct file *f)
 
 /* Reads at most `size` bytes from the start of the file, and adds no NUL.
  * Returns their number, or -errno. */
-MUST_CHECK ssize_t fs_read(struct fs *fs, const char *path, void *to,
-			   size_t size);
+[[nodiscard]] ssize_t fs_read(struct fs *fs, const char *path, void *to,
+			      size_t size);
 
 /*
  * Makes `path` hold exactly these bytes, durably and all at once: writes
  * path.tmp, syncs it, renames it over path and syncs the directory `dir`. On
  * failure the old file, if any, is still there.
  */
-MUST_CHECK int fs_replace(struct fs *fs, const char *dir, const char *path,
-			  const void *data, size_t len);
+[[nodiscard]] int fs_replace(struct fs *fs, const char *dir, const char *path,
+			     const void *data, size_t len);
 
 /* Its two halves, for a file that is to name itself in what it holds: the first
  * makes path.tmp, the second fills and closes it, whatever comes of that. */
-MUST_CHECK int fs_replace_begin(struct fs *fs, const char *path,
-				struct file **f, struct fs_identity *self);
-MUST_CHECK int fs_replace_end(struct fs *fs, const char *dir, const char *path,
-			      struct file *f, const void *data, size_t len);
+[[nodiscard]] int fs_replace_begin(struct fs *fs, const char *path,
+				   struct file **f, struct fs_identity *self);
+[[nodiscard]] int fs_replace_end(struct fs *fs, const char *dir,
+				 const char *path, struct file *f,
+				 const void *data, size_t len);
 /* In place of the second half: closes and removes path.tmp. */
 void fs_replace_abort(struct fs *fs, const char *path, struct file *f);
 

@@ -72,7 +72,7 @@ int fs_replace_end(struct fs *fs, const char *dir, const char *path,
 	if (r == 0)
 		r = fs_sync_dir(fs, dir);
 	else
-		(void)!fs_unlink(fs, tmp);
+		(void)fs_unlink(fs, tmp);
 	free(tmp);
 	return r;
 }
@@ -84,7 +84,7 @@ void fs_replace_abort(struct fs *fs, const char *path, struct file *f)
 	file_close(f);
 	if (asprintf(&tmp, "%s.tmp", path) < 0)
 		return;
-	(void)!fs_unlink(fs, tmp);
+	(void)fs_unlink(fs, tmp);
 	free(tmp);
 }
 

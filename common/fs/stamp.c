@@ -64,7 +64,7 @@ void stamp_commit(struct fs *fs, const char *path)
 	char from[PATH_MAX], to[PATH_MAX];
 
 	if (make_name(from, path, PREPARED) && make_name(to, path, COMMITTED))
-		(void)!fs_rename(fs, from, to);
+		(void)fs_rename(fs, from, to);
 }
 
 /* False unless the file is an intact stamp for this version. */

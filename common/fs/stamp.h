@@ -18,8 +18,8 @@
 #include "fs/fs.h"
 
 /* Writes PATH.stamp.tmp, and syncs it if `durable`. 0 or -errno. */
-MUST_CHECK int stamp_prepare(struct fs *fs, const char *path, uint64_t version,
-			     bool durable);
+[[nodiscard]] int stamp_prepare(struct fs *fs, const char *path,
+				uint64_t version, bool durable);
 
 /* Makes it PATH.stamp. If that fails, the prepared stamp remains in effect. */
 void stamp_commit(struct fs *fs, const char *path);

@@ -22,8 +22,8 @@ struct store_salvage_report {
 	bool unnamed;	 /* more keys may be lost, or older */
 	uint64_t losses; /* calls of `lost` */
 };
-MUST_CHECK int store_salvage(const char *dir, const char *to_dir, struct fs *fs,
-			     store_lost_fn *lost, void *arg,
-			     struct store_salvage_report *report);
+[[nodiscard]] int store_salvage(const char *dir, const char *to_dir,
+				struct fs *fs, store_lost_fn *lost, void *arg,
+				struct store_salvage_report *report);
 
 #endif

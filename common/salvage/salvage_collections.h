@@ -7,10 +7,10 @@
 #include "salvage/salvage_scan.h"
 
 /* Sets `kept` and `partial` in the items, which are sorted. */
-MUST_CHECK int salvage_mark_collections(struct salvage *v);
+[[nodiscard]] int salvage_mark_collections(struct salvage *v);
 
 /* Makes a collection of the new store consistent. *changed: it was not. */
-MUST_CHECK int salvage_mend_collection(struct store *to, struct slice key,
-				       bool *changed);
+[[nodiscard]] int salvage_mend_collection(struct store *to, struct slice key,
+					  bool *changed);
 
 #endif

@@ -38,7 +38,7 @@ struct salvage {
 	int failed;	     /* -errno: out of memory or descriptors */
 };
 
-MUST_CHECK int salvage_scan(struct salvage *v);
+[[nodiscard]] int salvage_scan(struct salvage *v);
 
 /* Reports one loss. */
 void salvage_say(struct salvage *v, const char *fmt, ...)

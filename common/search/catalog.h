@@ -69,6 +69,6 @@ struct gap {
 };
 
 /* Appends all gaps, the oldest first. KV_ENOMEM. */
-MUST_CHECK int catalog_gaps(const struct catalog *c, struct buf *gaps);
+[[nodiscard]] int catalog_gaps(const struct catalog *c, struct buf *gaps);
 
 #endif

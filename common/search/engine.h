@@ -181,16 +181,16 @@ struct indexer {
 };
 
 /* KV_ENOMEM. Release it in any case. */
-MUST_CHECK int indexer_init(struct indexer *x, struct engine *e,
-			    struct catalog *c, const struct log_view *view);
+[[nodiscard]] int indexer_init(struct indexer *x, struct engine *e,
+			       struct catalog *c, const struct log_view *view);
 void indexer_release(struct indexer *x);
 /* Indexes the next batch. *out is NULL if nothing was left. Any thread. */
-MUST_CHECK int indexer_next(struct indexer *x, struct part **out);
+[[nodiscard]] int indexer_next(struct indexer *x, struct part **out);
 /* Fails with scope_cannot_read() if the part lacks a damaged value that the
  * search could find. If all that it lacks is readable by now, the part is
  * marked as damaged, to be built again. Any thread. */
-MUST_CHECK int indexer_check_holes(const struct engine *e,
-				   const struct scope *s, struct part *p);
+[[nodiscard]] int indexer_check_holes(const struct engine *e,
+				      const struct scope *s, struct part *p);
 
 /* ---- filter_path.c ---- */
 
@@ -201,14 +201,16 @@ enum filter_path filter_path_choose(struct engine *e, struct catalog *c,
 				    const struct search_query *q,
 				    uint64_t *step);
 /* Appends the scan_ranges of a pass. KV_ENOMEM. */
-MUST_CHECK int filter_path_list_ranges(struct store *store, struct buf *ranges);
+[[nodiscard]] int filter_path_list_ranges(struct store *store,
+					  struct buf *ranges);
 
 /* ---- build_flag.c ---- */
 
 /* By another process. Any thread. */
 bool build_flag_is_up(const struct engine *e, bool values);
 /* Before a search indexes much. KV_ELOCKED: see wait_until_ms. */
-MUST_CHECK int build_flag_take(struct engine *e, const struct search_query *q);
+[[nodiscard]] int build_flag_take(struct engine *e,
+				  const struct search_query *q);
 void build_flag_renew(const struct engine *e);
 /* Saves the index, so that nobody waits while the results are read. */
 void build_flag_end(struct engine *e);

@@ -14,8 +14,8 @@ struct like {
 };
 
 /* Any thread. Release the answer in any case. */
-MUST_CHECK int find_answer(const struct scope *s,
-			   const struct embedder *embedder, struct like like,
-			   struct answer *a);
+[[nodiscard]] int find_answer(const struct scope *s,
+			      const struct embedder *embedder, struct like like,
+			      struct answer *a);
 
 #endif

@@ -66,8 +66,8 @@ void load_note_settings(const struct engine *e)
 	put_le64(bytes + 16, home->store_id);
 	put_le64(bytes + 24,
 		 XXH3_64bits(bytes + SETTINGS_HEADER, 1 + language.len));
-	(void)!directory_replace(home->fs, home->dir, STORE_SEARCH_FILE, bytes,
-				 SETTINGS_HEADER + 1 + language.len);
+	(void)directory_replace(home->fs, home->dir, STORE_SEARCH_FILE, bytes,
+				SETTINGS_HEADER + 1 + language.len);
 }
 
 enum settings { SETTINGS_NONE, SETTINGS_OLD, SETTINGS_SOUND, SETTINGS_DAMAGED };
@@ -285,7 +285,7 @@ static int open_parts(struct load_job *j)
 			open_part(j, ids[i], path);
 		else if (j->home.writable &&
 			 !build_flag_is_up(j->engine, false))
-			(void)!fs_unlink(j->home.fs, path);
+			(void)fs_unlink(j->home.fs, path);
 		free(path);
 	}
 	return 0;

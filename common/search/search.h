@@ -96,6 +96,7 @@ void search_stats(struct secondary *engine, struct search_stats *stats);
 /* Verifies the index's files in a store's directory, which may be in use, and
  * appends a line to `damage` for each one that is damaged. KV_EIO, KV_ENOMEM.
  */
-MUST_CHECK int search_check(struct fs *fs, const char *dir, struct buf *damage);
+[[nodiscard]] int search_check(struct fs *fs, const char *dir,
+			       struct buf *damage);
 
 #endif

@@ -28,8 +28,8 @@ struct compressed {
 };
 
 /* False: the item is not compressed, or malformed. */
-MUST_CHECK bool compressed_parse(const struct stored_item *item,
-				 struct compressed *out);
+[[nodiscard]] bool compressed_parse(const struct stored_item *item,
+				    struct compressed *out);
 
 /* The length of the value, however it is stored. */
 static inline size_t item_plain_length(const struct stored_item *item)
@@ -64,9 +64,9 @@ struct decompressor {
  * `to`, which has item_plain_length() bytes; or with NULL, lasts until the next
  * call. KV_EDAMAGED, also if the set lacks its dictionary; KV_ENOMEM,
  * KV_EUNAVAILABLE. */
-MUST_CHECK int item_decompress(struct decompressor *d,
-			       const struct dictionaries *set,
-			       struct stored_item *item, char *to);
+[[nodiscard]] int item_decompress(struct decompressor *d,
+				  const struct dictionaries *set,
+				  struct stored_item *item, char *to);
 void decompressor_release(struct decompressor *d);
 
 /* Whether the set has what the item needs, if anything. */

@@ -70,13 +70,13 @@ struct segment_seal {
 
 /* Fill a SEGMENT_BLOCK of bytes; and read one: false if it is not valid. */
 void segment_header_encode(char *block, const struct segment_header *h);
-MUST_CHECK bool segment_header_decode(const char *block,
-				      struct segment_header *h,
-				      uint32_t *format_version);
+[[nodiscard]] bool segment_header_decode(const char *block,
+					 struct segment_header *h,
+					 uint32_t *format_version);
 void segment_seal_encode(char *block, const struct segment_seal *s,
 			 uint64_t seed);
-MUST_CHECK bool segment_seal_decode(const char *block, struct segment_seal *s,
-				    uint64_t seed);
+[[nodiscard]] bool segment_seal_decode(const char *block,
+				       struct segment_seal *s, uint64_t seed);
 /* The seed of every checksum in that segment, but for those of items. */
 uint64_t segment_seed(uint64_t store_id, uint64_t number);
 
@@ -183,13 +183,13 @@ void record_unseal(char *at);
  * checksum that does not match or items that do not fill it. The items' values
  * may still be damaged: record_values_sound().
  */
-MUST_CHECK bool record_decode(const char *at, uint64_t room, uint64_t seed,
-			      bool verify, struct record *r);
-MUST_CHECK bool record_values_sound(const char *at);
+[[nodiscard]] bool record_decode(const char *at, uint64_t room, uint64_t seed,
+				 bool verify, struct record *r);
+[[nodiscard]] bool record_values_sound(const char *at);
 /* The same in parts: a record's first RECORD_HEADER bytes, and the digest of
  * all its items. */
-MUST_CHECK bool record_head_sound(const char *head, uint64_t seed,
-				  uint64_t digest);
+[[nodiscard]] bool record_head_sound(const char *head, uint64_t seed,
+				     uint64_t digest);
 
 /*
  * Item: checksum of all that follows in it (8), value length (4), key length
@@ -259,10 +259,10 @@ size_t item_encode(char *at, const struct stored_item *item);
  * Its checksum is another matter. */
 bool item_decode(const char *at, uint64_t room, struct stored_item *item);
 /* Whether the item that was decoded there is what once came in. */
-MUST_CHECK bool item_sound(const char *at, const struct stored_item *item);
+[[nodiscard]] bool item_sound(const char *at, const struct stored_item *item);
 /* Both, in less time. */
-MUST_CHECK bool item_decode_sound(const char *at, uint64_t room,
-				  struct stored_item *item);
+[[nodiscard]] bool item_decode_sound(const char *at, uint64_t room,
+				     struct stored_item *item);
 /* The digest of a record's items up to this one; `before`: that of the items
  * in front of it, or 0. */
 uint64_t item_digest(const char *at, uint64_t before);

@@ -41,7 +41,7 @@ struct log_part *log_part_new(struct segment *seg);
 void log_part_free(struct log_part *p); /* NULL is allowed */
 
 /* Room for one entry more: the next log_part_add() will not fail. */
-MUST_CHECK int log_part_reserve(struct log_part *p);
+[[nodiscard]] int log_part_reserve(struct log_part *p);
 void log_part_add(struct log_part *p, uint64_t at, uint64_t term);
 /* Keeps the entries up to `last`. */
 void log_part_cut(struct log_part *p, uint64_t last);

@@ -41,8 +41,8 @@ void manifest_encode(char *at, struct manifest *m, uint64_t seed);
 
 /* Reads number and settled, and appends the lists to the buffers as 8 bytes a
  * number (NULL: not wanted). False if it is damaged or memory ran out. */
-MUST_CHECK bool manifest_decode(const char *at, uint64_t seed,
-				struct manifest *m, struct buf *others,
-				struct buf *replaced);
+[[nodiscard]] bool manifest_decode(const char *at, uint64_t seed,
+				   struct manifest *m, struct buf *others,
+				   struct buf *replaced);
 
 #endif

@@ -32,7 +32,7 @@ struct merge {
  * merge_seek(). Reads those without an index record by record: 0, KV_EDAMAGED
  * or KV_ENOMEM. In any case merge_end() is due, which also lets go of indexes
  * that were found to be damaged. */
-MUST_CHECK int merge_begin(struct merge *m, struct segment **segs, size_t n);
+[[nodiscard]] int merge_begin(struct merge *m, struct segment **segs, size_t n);
 void merge_end(struct merge *m);
 
 /* The highest version in the segments, as far as they have been read. */
@@ -40,8 +40,8 @@ uint64_t merge_newest(const struct merge *m);
 
 /* The newest item of that key, as merge_next() would have it: 1; 0 if there is
  * none; KV_E... It does not look into segments that cannot have it. */
-MUST_CHECK int merge_find(struct merge *m, struct slice key,
-			  struct segment **seg, struct index_entry *e);
+[[nodiscard]] int merge_find(struct merge *m, struct slice key,
+			     struct segment **seg, struct index_entry *e);
 
 /* Whether that entry of the segment's index is the item that merge_find() would
  * return for its key: 1, 0 or KV_E... */
@@ -49,15 +49,15 @@ int merge_is_newest(struct merge *m, struct segment *seg,
 		    const struct index_entry *e);
 
 /* Goes to the first key that is not before this one; any number of times. */
-MUST_CHECK int merge_seek(struct merge *m, struct slice key);
+[[nodiscard]] int merge_seek(struct merge *m, struct slice key);
 
 /* Goes to the last key before this one (empty: the last of all), from where
  * merge_next() goes backwards. */
-MUST_CHECK int merge_seek_before(struct merge *m, struct slice key);
+[[nodiscard]] int merge_seek_before(struct merge *m, struct slice key);
 
 /* The newest item of the next key, tombstones and the expired too: 1; 0 at the
  * end; KV_E... The key's bytes live until the next call. */
-MUST_CHECK int merge_next(struct merge *m, struct segment **seg,
-			  struct index_entry *e);
+[[nodiscard]] int merge_next(struct merge *m, struct segment **seg,
+			     struct index_entry *e);
 
 #endif

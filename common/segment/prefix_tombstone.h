@@ -47,8 +47,8 @@ struct prefix_set {
 };
 
 /* Add all, then sort once. 0 or KV_ENOMEM. */
-MUST_CHECK int prefix_set_add(struct prefix_set *set, struct slice key,
-			      uint64_t version);
+[[nodiscard]] int prefix_set_add(struct prefix_set *set, struct slice key,
+				 uint64_t version);
 void prefix_set_sort(struct prefix_set *set);
 void prefix_set_release(struct prefix_set *set);
 

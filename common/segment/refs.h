@@ -34,13 +34,14 @@ uint64_t key_prefix(struct slice key);
  * values; sorts by key and keeps only the newest item of each. The refs point
  * into the mapping. Any thread may do this to a segment that is full.
  */
-MUST_CHECK int refs_collect(struct refs *refs, const struct segment *seg,
-			    uint64_t from);
+[[nodiscard]] int refs_collect(struct refs *refs, const struct segment *seg,
+			       uint64_t from);
 /* The same for the whole segment, but only for the first keys that follow
  * `after` (empty: all) and can be sorted in about `memory` bytes. The numbers
  * other than `count` still describe all of the segment. */
-MUST_CHECK int refs_collect_some(struct refs *refs, const struct segment *seg,
-				 struct slice after, size_t memory);
+[[nodiscard]] int refs_collect_some(struct refs *refs,
+				    const struct segment *seg,
+				    struct slice after, size_t memory);
 void refs_release(struct refs *refs);
 
 /* The item behind a ref; it was checked when it was collected. */

@@ -164,7 +164,8 @@ bool segment_name_parse(const char *name, uint64_t *number,
 			enum segment_file *kind);
 /* Removes the files of a segment, its log first; missing ones are no error. Not
  * durable before the directory is synced. 0 or -errno. */
-MUST_CHECK int segment_unlink(struct fs *fs, const char *dir, uint64_t number);
+[[nodiscard]] int segment_unlink(struct fs *fs, const char *dir,
+				 uint64_t number);
 
 /* Name of a spare, "spare.0000000000000001". Numbers of spares and segments
  * come from one sequence, so that no file ever takes another's name. */
@@ -186,24 +187,24 @@ static inline struct segment *segment_hold(struct segment *seg)
  * an offset, where it does not fit. It lasts as long as the segment. The owner
  * adds them (false: out of memory), and any thread may look for one: that
  * returns its bytes, or NULL and leaves *item alone. */
-MUST_CHECK bool segment_add_substitute(struct segment *seg, uint64_t offset,
-				       const struct stored_item *item);
+[[nodiscard]] bool segment_add_substitute(struct segment *seg, uint64_t offset,
+					  const struct stored_item *item);
 const char *segment_substitute(const struct segment *seg, uint64_t offset,
 			       struct stored_item *item);
 
 /* Opens an existing file, reads header and seal, and maps it. The file is
  * unpinned. Errors name it. */
-MUST_CHECK int segment_open(struct fs *fs, const char *dir, uint64_t number,
-			    uint64_t store_id, bool writable,
-			    struct segment **out);
+[[nodiscard]] int segment_open(struct fs *fs, const char *dir, uint64_t number,
+			       uint64_t store_id, bool writable,
+			       struct segment **out);
 /* The same in two steps, for a segment that may never be looked into. */
-MUST_CHECK int segment_open_head(struct fs *fs, const char *dir,
-				 uint64_t number, uint64_t store_id,
-				 bool writable, struct segment **out);
-MUST_CHECK int segment_need_map(struct segment *seg);
+[[nodiscard]] int segment_open_head(struct fs *fs, const char *dir,
+				    uint64_t number, uint64_t store_id,
+				    bool writable, struct segment **out);
+[[nodiscard]] int segment_need_map(struct segment *seg);
 
 /* Maps the file of a segment that has just got one. 0 or -errno. */
-MUST_CHECK int segment_map(struct segment *seg);
+[[nodiscard]] int segment_map(struct segment *seg);
 
 /*
  * The page cache, for bytes of the segment's file: see file_is_resident(),
@@ -250,11 +251,11 @@ void segment_unpin(const struct segment *seg, const char *dir);
 
 /* Writes the seal and syncs it; changes nothing in *seg. 0 or -errno; *written
  * says whether it got as far as the sync. */
-MUST_CHECK int segment_write_seal(const struct segment *seg,
-				  const struct segment_seal *seal,
-				  bool *written);
+[[nodiscard]] int segment_write_seal(const struct segment *seg,
+				     const struct segment_seal *seal,
+				     bool *written);
 /* Writes the seal that was read once more, and syncs it. 0 or -errno. */
-MUST_CHECK int segment_repeat_seal(const struct segment *seg);
+[[nodiscard]] int segment_repeat_seal(const struct segment *seg);
 
 /* The key of the item at that offset, unverified. Empty if its length is so
  * damaged that it would end after the segment. */

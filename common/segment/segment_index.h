@@ -27,25 +27,25 @@ struct segment_index;
 /* Writes it durably. If sorting all keys at once would take more than `memory`
  * bytes, it reads the segment several times. Besides that it needs 1 MiB and
  * the filter. *records: those of the segment. */
-MUST_CHECK int segment_index_write(struct fs *fs, const char *dir,
-				   const struct segment *seg, size_t memory,
-				   uint64_t *records);
+[[nodiscard]] int segment_index_write(struct fs *fs, const char *dir,
+				      const struct segment *seg, size_t memory,
+				      uint64_t *records);
 
 /* Reads the header and, if the segment is mapped, maps the index as well.
  * KV_ENOTFOUND if there is none; KV_EDAMAGED if it is not whole or not that
  * segment's: make it again, then. It tells of the records up to
  * segment_index_end(), which of a sealed segment are all. */
-MUST_CHECK int segment_index_open(struct fs *fs, const char *dir,
-				  const struct segment *seg,
-				  struct segment_index **out);
+[[nodiscard]] int segment_index_open(struct fs *fs, const char *dir,
+				     const struct segment *seg,
+				     struct segment_index **out);
 /* Maps one that was opened before its segment was mapped, and reads its
  * directory: 0, KV_EDAMAGED or KV_ENOMEM. What gives entries needs that. */
-MUST_CHECK int segment_index_map(struct segment_index *ix,
-				 const struct segment *seg);
+[[nodiscard]] int segment_index_map(struct segment_index *ix,
+				    const struct segment *seg);
 /* It then takes one more call to close it. */
 struct segment_index *segment_index_hold(struct segment_index *ix);
 /* file_pin() for the segment and its index. 0 or -errno. */
-MUST_CHECK int segment_pin(const struct segment *seg);
+[[nodiscard]] int segment_pin(const struct segment *seg);
 /* file_prepare_delete() for the segment and its index. */
 void segment_prepare_delete(const struct segment *seg);
 void segment_index_close(struct segment_index *ix); /* NULL is allowed */
@@ -98,28 +98,30 @@ void segment_index_resume(struct index_reader *r,
 bool segment_index_back(struct index_reader *r);
 /* Begins with the first entry that is not before the key. KV_EDAMAGED: a block
  * that would tell is. */
-MUST_CHECK int segment_index_seek(struct index_reader *r,
-				  const struct segment_index *ix,
-				  struct slice key);
+[[nodiscard]] int segment_index_seek(struct index_reader *r,
+				     const struct segment_index *ix,
+				     struct slice key);
 /* 1: an entry, whose key lasts until the reader moves; 0: the end; KV_EDAMAGED:
  * the next block is. */
-MUST_CHECK int segment_index_next(struct index_reader *r,
-				  struct index_entry *e);
+[[nodiscard]] int segment_index_next(struct index_reader *r,
+				     struct index_entry *e);
 
 /* The segment's newest item of that key: 1, or 0 if it has none, or KV_EDAMAGED
  * if a block that would tell is. */
-MUST_CHECK int segment_index_find(const struct segment_index *ix,
-				  struct slice key, struct index_entry *e);
+[[nodiscard]] int segment_index_find(const struct segment_index *ix,
+				     struct slice key, struct index_entry *e);
 /* The same for a series of ascending keys, which verifies each block once.
  * Set finger->ix to NULL before the first. */
-MUST_CHECK int segment_index_find_next(struct index_reader *finger,
-				       const struct segment_index *ix,
-				       struct slice key, struct index_entry *e);
+[[nodiscard]] int segment_index_find_next(struct index_reader *finger,
+					  const struct segment_index *ix,
+					  struct slice key,
+					  struct index_entry *e);
 /* segment_index_find() of an index that need not be mapped; the entry's key is
  * the one that was given. KV_EDAMAGED, without a text: only the others can
  * tell. */
-MUST_CHECK int segment_index_look_up(const struct segment_index *ix,
-				     const struct segment *seg,
-				     struct slice key, struct index_entry *e);
+[[nodiscard]] int segment_index_look_up(const struct segment_index *ix,
+					const struct segment *seg,
+					struct slice key,
+					struct index_entry *e);
 
 #endif

@@ -28,45 +28,46 @@ struct segment_writer {
 };
 
 /* Writes zeros to that part of the file, and syncs them. */
-MUST_CHECK int fill_zeros(struct file *f, uint64_t from, uint64_t to);
+[[nodiscard]] int fill_zeros(struct file *f, uint64_t from, uint64_t to);
 /* The same; but with `allocates` the zeros are not written, if the file system
  * can reserve their space without that. */
-MUST_CHECK int segment_file_prepare(struct file *f, uint64_t from, uint64_t to,
-				    bool allocates);
+[[nodiscard]] int segment_file_prepare(struct file *f, uint64_t from,
+				       uint64_t to, bool allocates);
 
 void segment_writer_init(struct segment_writer *w, struct fs *fs,
 			 const char *path, struct segment *seg);
 void segment_writer_release(struct segment_writer *w);
 
 /* Adds an item of so many bytes; its offset in the segment goes to *offset. */
-MUST_CHECK int segment_writer_add(struct segment_writer *w, const char *item,
-				  const struct stored_item *decoded,
-				  uint64_t *offset);
+[[nodiscard]] int segment_writer_add(struct segment_writer *w, const char *item,
+				     const struct stored_item *decoded,
+				     uint64_t *offset);
 /* Writes the record that is being filled, if there is one. */
-MUST_CHECK int segment_writer_flush(struct segment_writer *w);
+[[nodiscard]] int segment_writer_flush(struct segment_writer *w);
 /* Writes all that is left, header, seal and `manifest` (MANIFEST_SIZE bytes),
  * syncs and maps the file. */
-MUST_CHECK int segment_writer_seal(struct segment_writer *w,
-				   const char *manifest, uint64_t now_ms);
+[[nodiscard]] int segment_writer_seal(struct segment_writer *w,
+				      const char *manifest, uint64_t now_ms);
 
 /* Seals a segment whose file must not be synced again: a sealed copy takes its
  * name, and the mapping shows that. *out is to replace seg->file. After a
  * failure the name has the old file or the copy, and the call may be repeated.
  */
-MUST_CHECK int segment_seal_copy(struct fs *fs, const char *dir,
-				 const struct segment *seg,
-				 const struct segment_seal *seal,
-				 struct file **out);
+[[nodiscard]] int segment_seal_copy(struct fs *fs, const char *dir,
+				    const struct segment *seg,
+				    const struct segment_seal *seal,
+				    struct file **out);
 
 /* Makes the index of a segment that is sealed, or about to be, and opens it.
  * 0 or KV_E... */
-MUST_CHECK int segment_make_index(struct fs *fs, const char *dir,
-				  const struct segment *seg, uint64_t *records,
-				  struct segment_index **out);
+[[nodiscard]] int segment_make_index(struct fs *fs, const char *dir,
+				     const struct segment *seg,
+				     uint64_t *records,
+				     struct segment_index **out);
 /* The same with a limit for the sort: see segment_index_write(). */
-MUST_CHECK int segment_make_index_within(struct fs *fs, const char *dir,
-					 const struct segment *seg,
-					 size_t memory, uint64_t *records,
-					 struct segment_index **out);
+[[nodiscard]] int segment_make_index_within(struct fs *fs, const char *dir,
+					    const struct segment *seg,
+					    size_t memory, uint64_t *records,
+					    struct segment_index **out);
 
 #endif

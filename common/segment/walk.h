@@ -22,14 +22,14 @@ void walk_begin(struct walk *w, const struct segment *seg, bool verify);
 
 /* 1: a record; 0: the end; KV_EDAMAGED: a bad record at w->at, the text says
  * where. */
-MUST_CHECK int walk_next(struct walk *w);
+[[nodiscard]] int walk_next(struct walk *w);
 
 /* Called for each item of the current record, in order. */
 typedef int walk_item_fn(void *arg, const struct stored_item *item,
 			 uint64_t offset);
 /* The first result of fn that is not 0, or KV_EDAMAGED if the items do not
  * fill the record. */
-MUST_CHECK int walk_items(const struct walk *w, walk_item_fn *fn, void *arg);
+[[nodiscard]] int walk_items(const struct walk *w, walk_item_fn *fn, void *arg);
 
 /*
  * The end of a segment that was still being written to. Records at and after
@@ -54,8 +54,8 @@ struct tail {
  * the log is replicated, and each record counts. 0, or KV_EDAMAGED (text: file
  * and offset) if a bad record is vouched for by a later one. Release with
  * tail_release(). */
-MUST_CHECK int tail_find(const struct segment *seg, uint64_t from, bool entries,
-			 struct tail *tail);
+[[nodiscard]] int tail_find(const struct segment *seg, uint64_t from,
+			    bool entries, struct tail *tail);
 void tail_release(struct tail *tail);
 
 #endif

@@ -793,7 +793,7 @@ static void save_settings(struct server *server)
 	    server->store_options.compress != STORE_COMPRESS_KEEP) {
 		/* This logs the setting. */
 		(void)store_expire_step(server->store, 1);
-		(void)!store_sync(server->store);
+		(void)store_sync(server->store);
 	}
 	hub_leave(server->hub);
 }

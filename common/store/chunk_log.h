@@ -27,12 +27,12 @@ void chunk_log_release(struct chunk_log *c);
 
 /* Reads on through the record at that offset. 1: call again, since a step's
  * work is done. KV_ENOTFOUND: damage or lack of memory prevents it. */
-MUST_CHECK int chunk_log_advance(struct chunk_log *c, struct store *s,
-				 const struct segment *to, uint64_t offset);
+[[nodiscard]] int chunk_log_advance(struct chunk_log *c, struct store *s,
+				    const struct segment *to, uint64_t offset);
 
 /* The value for a head in that record, into an empty buffer. KV_ENOTFOUND:
  * compaction may have removed a chunk. KV_EDAMAGED, KV_ENOMEM. */
-MUST_CHECK int chunk_log_value(const struct chunk_log *c, struct store *s,
-			       struct slice head, struct buf *out);
+[[nodiscard]] int chunk_log_value(const struct chunk_log *c, struct store *s,
+				  struct slice head, struct buf *out);
 
 #endif

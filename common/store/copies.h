@@ -31,8 +31,8 @@ struct copy_state {
 
 /* Appends the file to `out`; a missing one is empty. `flags` is 0 or FS_DIRECT.
  * Any thread. 0 or -errno. */
-MUST_CHECK int copy_read(struct fs *fs, const char *dir, enum copy_kind kind,
-			 int flags, struct buf *out);
+[[nodiscard]] int copy_read(struct fs *fs, const char *dir, enum copy_kind kind,
+			    int flags, struct buf *out);
 
 /* Takes the next intact item from those bytes, skipping any damage. */
 bool copy_next(struct slice *rest, struct stored_item *item);

@@ -456,7 +456,7 @@ void store_mark(struct store *s, const struct segment *seg, uint64_t end)
 			   f) != 0)
 		return;
 	segment_seal_encode(block, &mark, s->ident.id);
-	(void)!file_pwrite(*f, block, sizeof(block), 0);
+	(void)file_pwrite(*f, block, sizeof(block), 0);
 }
 
 /* No write depends on it, so a failure only leaves an older mark. */

@@ -30,22 +30,23 @@ struct identity {
 char *directory_path(const char *dir, const char *name);
 /* File operations by name; 0 or -errno. _read reads at most `size` bytes and
  * adds no NUL. _move ignores a missing file, which an earlier try has moved. */
-MUST_CHECK int directory_open(struct fs *fs, const char *dir, const char *name,
-			      int flags, struct file **out);
-MUST_CHECK int directory_read(struct fs *fs, const char *dir, const char *name,
-			      void *to, size_t size);
-MUST_CHECK int directory_stat(struct fs *fs, const char *dir, const char *name,
-			      struct fs_identity *id);
-MUST_CHECK int directory_replace(struct fs *fs, const char *dir,
-				 const char *name, const char *bytes,
-				 size_t size);
+[[nodiscard]] int directory_open(struct fs *fs, const char *dir,
+				 const char *name, int flags,
+				 struct file **out);
+[[nodiscard]] int directory_read(struct fs *fs, const char *dir,
+				 const char *name, void *to, size_t size);
+[[nodiscard]] int directory_stat(struct fs *fs, const char *dir,
+				 const char *name, struct fs_identity *id);
+[[nodiscard]] int directory_replace(struct fs *fs, const char *dir,
+				    const char *name, const char *bytes,
+				    size_t size);
 int directory_unlink(struct fs *fs, const char *dir, const char *name);
 int directory_move(struct fs *fs, const char *dir, const char *to,
 		   const char *name);
 
 /* Appends the names of all files, each with its NUL; 0 or -errno. */
-MUST_CHECK int directory_list(struct fs *fs, const char *dir,
-			      struct buf *names);
+[[nodiscard]] int directory_list(struct fs *fs, const char *dir,
+				 struct buf *names);
 #define NAMES_FOREACH(name, names)                                    \
 	for (const char *(name) = (names)->data;                      \
 	     (name) != NULL && (name) < (names)->data + (names)->len; \
@@ -53,11 +54,11 @@ MUST_CHECK int directory_list(struct fs *fs, const char *dir,
 
 /* Makes the directory if asked to, refuses somebody else's; and,
  * once it is locked, reads or makes kv.format. */
-MUST_CHECK int directory_prepare(struct fs *fs, const char *dir,
-				 const struct store_options *options);
-MUST_CHECK int directory_identify(struct store *s, bool has_segments);
+[[nodiscard]] int directory_prepare(struct fs *fs, const char *dir,
+				    const struct store_options *options);
+[[nodiscard]] int directory_identify(struct store *s, bool has_segments);
 /* Unlinks the named files, each name with its NUL, if they exist. */
-MUST_CHECK int directory_remove(struct store *s, const struct buf *names);
+[[nodiscard]] int directory_remove(struct store *s, const struct buf *names);
 
 /* The text of kv.format with that newest manifest. Returns its length. */
 #define FORMAT_TEXT_MAX 192
@@ -66,8 +67,8 @@ size_t directory_format(const struct identity *id, uint64_t manifest,
 /* Has kv.format tell that there is that manifest: for the first segment of a
  * store, of a log behind a snapshot, and of a format. Any thread. 0 or -errno.
  */
-MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest,
-				       unsigned format);
+[[nodiscard]] int directory_note_manifest(struct store *s, uint64_t manifest,
+					  unsigned format);
 
 /* Whether the name is the prefix and 16 hexadecimal digits, and their value. */
 bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n);
@@ -106,8 +107,8 @@ bool directory_add_marker(struct store *s, const char *prefix, uint64_t n);
 bool directory_has_marker(const struct store *s, const char *prefix,
 			  uint64_t n);
 bool directory_move_marker(struct store *s, const char *prefix, uint64_t n);
-MUST_CHECK int directory_remove_markers(struct store *s, const char *prefix,
-					uint64_t below);
+[[nodiscard]] int directory_remove_markers(struct store *s, const char *prefix,
+					   uint64_t below);
 
 /* Whether the file name is that of an expiry floor, and its time. */
 bool expiry_floor_parse(const char *name, uint64_t *ms);

@@ -21,13 +21,13 @@ struct expiry_entry {
 };
 
 /* `key` only says which kind it is. 0 or KV_ENOMEM. */
-MUST_CHECK int expiry_put(struct store *s, struct slice key, location at,
-			  uint64_t ms);
+[[nodiscard]] int expiry_put(struct store *s, struct slice key, location at,
+			     uint64_t ms);
 void expiry_delete(struct store *s, location at, uint64_t ms);
 
 /* The entry at a valid cursor; its key goes to `key`. False: out of memory. */
-MUST_CHECK bool expiry_read(const struct store *s,
-			    const struct index_cursor *cur, struct buf *key,
-			    struct expiry_entry *e);
+[[nodiscard]] bool expiry_read(const struct store *s,
+			       const struct index_cursor *cur, struct buf *key,
+			       struct expiry_entry *e);
 
 #endif

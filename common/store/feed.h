@@ -64,15 +64,15 @@ struct store_feed;
 
 /* `after` is a cursor, or empty. `id` is the cluster's; 0: the store is alone.
  * KV_EUSAGE: the cursor is invalid, or the store records no commit times. */
-MUST_CHECK int feed_open(struct store_feed **out, struct store *s, uint64_t id,
-			 struct slice after);
+[[nodiscard]] int feed_open(struct store_feed **out, struct store *s,
+			    uint64_t id, struct slice after);
 /* `s` is NULL if the store has been closed. A NULL feed is allowed. */
 void feed_close(struct store_feed *f, struct store *s);
 
 /* Appends one chunk. *more: the next one should follow at once. KV_EDAMAGED,
  * KV_EIO, KV_ENOMEM; KV_EUNAVAILABLE: another feed may succeed. */
-MUST_CHECK int feed_step(struct store_feed *f, struct store *s, struct buf *out,
-			 bool *more);
+[[nodiscard]] int feed_step(struct store_feed *f, struct store *s,
+			    struct buf *out, bool *more);
 
 /* An archive on disk has all up to that version. Programs without a server then
  * keep the log after it for the next backup, and give up what is before. */

@@ -133,8 +133,8 @@ struct follow {
  * "oldest" is position 0, except that a missing segment causes no reset: the
  * next one follows, after a KV_CHANGE_NONE without a cursor.
  */
-MUST_CHECK int follow_begin(struct store *s, struct follow *f, uint64_t id,
-			    struct slice prefix, struct slice after);
+[[nodiscard]] int follow_begin(struct store *s, struct follow *f, uint64_t id,
+			       struct slice prefix, struct slice after);
 void follow_end(struct follow *f);
 
 /* It has found its position in the log, and has told all of the last record. */
@@ -152,8 +152,8 @@ bool follow_lacks_expiry(const struct store *s, uint64_t ms);
 
 /* Reads a cursor, or a position alone: *history is then 0. *due_ms is 0 if it
  * has no time. KV_EUSAGE. */
-MUST_CHECK int follow_parse_cursor(struct slice after, uint64_t *position,
-				   uint64_t *history, uint64_t *due_ms);
+[[nodiscard]] int follow_parse_cursor(struct slice after, uint64_t *position,
+				      uint64_t *history, uint64_t *due_ms);
 
 /* Has one KV_CHANGE_NONE reported as soon as the stream has reached both
  * `position` and all that is committed here now. A store that is alone does not
@@ -189,7 +189,7 @@ struct follow_step {
  * `past_damage` a record that is to be listed; KV_EUNAVAILABLE: it is another
  * store now; KV_ENOMEM.
  */
-MUST_CHECK int follow_step(struct store *s, struct follow *f,
-			   struct follow_step *step);
+[[nodiscard]] int follow_step(struct store *s, struct follow *f,
+			      struct follow_step *step);
 
 #endif

@@ -83,7 +83,7 @@ struct deleted_range *history_cut(struct history *h, struct keydir *k,
 				  struct slice prefix);
 
 /* Undoes the last history_cut(). 0, or KV_ENOMEM and nothing changed. */
-MUST_CHECK int history_paste(struct history *h, struct keydir *k);
+[[nodiscard]] int history_paste(struct history *h, struct keydir *k);
 
 /* The range of the tombstone with that version and prefix; NULL: it is gone. */
 struct deleted_range *history_find(const struct history *h, uint64_t version,

@@ -79,8 +79,8 @@ static inline size_t keydir_memory_used(const struct keydir *k)
 }
 
 /* index_put() of the index that the key belongs into, with the hint's help. */
-MUST_CHECK int keydir_put(struct keydir *k, struct slice key, location l,
-			  bool *existed, location *old);
+[[nodiscard]] int keydir_put(struct keydir *k, struct slice key, location l,
+			     bool *existed, location *old);
 
 /* A key that was not there is written; and a number that is another
  * one after that. `version` is the newest of the store. */

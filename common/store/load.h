@@ -15,14 +15,14 @@
 #include "store/store.h"
 
 /* The key that was just loaded has this expiry time. */
-MUST_CHECK int store_load_expiry(struct store *s, struct slice key, location at,
-				 uint64_t expires_ms);
+[[nodiscard]] int store_load_expiry(struct store *s, struct slice key,
+				    location at, uint64_t expires_ms);
 
 /* After each key. It may replace the indexes. */
-MUST_CHECK int store_limit_load(struct store *s);
+[[nodiscard]] int store_limit_load(struct store *s);
 
 /* After the last: builds the expiry index, or says how much memory is needed.
  */
-MUST_CHECK int store_finish_load(struct store *s);
+[[nodiscard]] int store_finish_load(struct store *s);
 
 #endif

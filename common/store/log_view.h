@@ -72,8 +72,8 @@ struct log_view {
 };
 
 /* KV_ENOMEM, or the error of mapping a segment. */
-MUST_CHECK int log_view_open(struct log_view **out, struct store *s,
-			     enum view_kind kind);
+[[nodiscard]] int log_view_open(struct log_view **out, struct store *s,
+				enum view_kind kind);
 void log_view_close(struct log_view *v); /* NULL is allowed */
 
 /* The same snapshot for another thread, to be freed before the view is closed.
@@ -87,7 +87,7 @@ bool log_view_met_damage(const struct log_view *fork);
  * Only the store's owner may call it. With `load_keys`, a store that was opened
  * on demand loads its keys for that. 1: a new view would know more than this
  * one; 0; or the error of loading. */
-MUST_CHECK int log_view_report(struct log_view *v, bool load_keys);
+[[nodiscard]] int log_view_report(struct log_view *v, bool load_keys);
 
 static inline bool view_is_live(const struct view_segment *vs, uint64_t offset)
 {
@@ -102,23 +102,23 @@ static inline uint64_t view_readable(const struct view_segment *vs)
 
 /* Reads and verifies the item at that offset. False: it is damaged, or beyond
  * view_readable(). Its slices live as long as the view. */
-MUST_CHECK bool view_item(const struct view_segment *vs, uint64_t offset,
-			  struct stored_item *item);
+[[nodiscard]] bool view_item(const struct view_segment *vs, uint64_t offset,
+			     struct stored_item *item);
 /* The same for the item that has the liveness bit of *offset, which becomes
  * exact. False: only item->key is set, and is empty unless the store knew it.
  */
-MUST_CHECK bool view_live_item(const struct view_segment *vs, uint64_t *offset,
-			       struct stored_item *item);
+[[nodiscard]] bool view_live_item(const struct view_segment *vs,
+				  uint64_t *offset, struct stored_item *item);
 
 /* Gives an item the value that clients see, if the log has it in another form.
  * That value lasts until the next call for the view. KV_ENOMEM,
  * KV_EUNAVAILABLE; KV_EDAMAGED, without a text, also if a chunk or a dictionary
  * is missing. */
-MUST_CHECK int view_value(const struct view_segment *vs,
-			  struct stored_item *item);
+[[nodiscard]] int view_value(const struct view_segment *vs,
+			     struct stored_item *item);
 /* Makes such a value last as long as the view. KV_ENOMEM. */
-MUST_CHECK int view_keep_value(const struct view_segment *vs,
-			       struct slice *value);
+[[nodiscard]] int view_keep_value(const struct view_segment *vs,
+				  struct slice *value);
 void view_values_release(struct view_values *values);
 
 /* True only if the head of a chunked string can never be live again. */
@@ -151,7 +151,7 @@ uint64_t view_guess_item(const struct view_segment *vs, uint64_t at,
 			 uint64_t to);
 /* The next undamaged item; false at the end. After damage it resumes at the
  * next record or live item. */
-MUST_CHECK bool view_reader_next(struct view_reader *r,
-				 struct stored_item *item, uint64_t *offset);
+[[nodiscard]] bool view_reader_next(struct view_reader *r,
+				    struct stored_item *item, uint64_t *offset);
 
 #endif

@@ -56,7 +56,7 @@ bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 	if (!directory_add_marker(s, prefix, n) ||
 	    fs_sync_dir(s->fs, s->dir) != 0)
 		return false;
-	(void)!directory_remove_markers(s, prefix, n);
+	(void)directory_remove_markers(s, prefix, n);
 	return true;
 }
 

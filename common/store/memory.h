@@ -36,8 +36,8 @@ void store_trim_memory(struct store *s);
  * Deletions always pass. Not for what another node has accepted: a replica must
  * store that.
  */
-MUST_CHECK int store_admit(struct store *s, const struct change *changes,
-			   size_t n);
+[[nodiscard]] int store_admit(struct store *s, const struct change *changes,
+			      size_t n);
 
 /* Whether the changes give a collection new subkeys in place of all its old
  * ones, as a trim that keeps few elements does. The new ones are admitted like
@@ -47,11 +47,11 @@ bool store_frees_subkeys(struct store *s, const struct change *changes,
 
 /* store_admit() for one change of a write. `replaces`: the write frees a key in
  * return for this one. */
-MUST_CHECK int store_admit_part(struct store *s, const struct change *c,
-				bool replaces);
+[[nodiscard]] int store_admit_part(struct store *s, const struct change *c,
+				   bool replaces);
 
 /* The check of the record alone, for a write that is admitted in parts. */
-MUST_CHECK int store_admit_record(struct store *s, size_t bytes);
+[[nodiscard]] int store_admit_record(struct store *s, size_t bytes);
 
 /* Whether store_admit() would refuse one more key. */
 bool store_refuses_keys(struct store *s);

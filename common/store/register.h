@@ -37,8 +37,8 @@ struct register_item {
  * a text): nothing, not even a deletion. KV_EDAMAGED: all that is known is its
  * tag, and if that is lost, too, STORE_TAG_LOST is higher than any. */
 #define STORE_TAG_LOST UINT64_MAX
-MUST_CHECK int store_register_get(struct store *s, struct slice key,
-				  struct register_item *item);
+[[nodiscard]] int store_register_get(struct store *s, struct slice key,
+				     struct register_item *item);
 
 /* The tag in the key's item, which is not verified; or 0. */
 uint64_t store_register_peek(struct store *s, struct slice key);
@@ -57,12 +57,12 @@ uint64_t store_register_size(struct store *s, struct slice key);
  * In a coroutine, many changes are applied in steps. Until it returns, nobody
  * else may get, walk or put registers.
  */
-MUST_CHECK int store_register_put(struct store *s, const struct change *changes,
-				  size_t n);
+[[nodiscard]] int store_register_put(struct store *s,
+				     const struct change *changes, size_t n);
 /* The same for anti-entropy, read repair and purging, which may use more of the
  * disk's reserve: tombstones free nothing until all members are equal. */
-MUST_CHECK int store_register_mend(struct store *s,
-				   const struct change *changes, size_t n);
+[[nodiscard]] int store_register_mend(struct store *s,
+				      const struct change *changes, size_t n);
 
 /* Whether the change is what the key's damaged item was. Then it is put in its
  * place, if the file can still be written. It is not synced. */
@@ -79,9 +79,10 @@ uint64_t store_register_highest(const struct store *s);
  * ones too, until fn is false. It must not write. A damaged item is told with a
  * tag of 0. KV_ENOMEM. */
 typedef bool store_register_fn(void *arg, const struct register_item *item);
-MUST_CHECK int store_register_walk(struct store *s, const struct range *range,
-				   struct slice after, store_register_fn *fn,
-				   void *arg);
+[[nodiscard]] int store_register_walk(struct store *s,
+				      const struct range *range,
+				      struct slice after, store_register_fn *fn,
+				      void *arg);
 
 /* Whether such a walk of that prefix would find a key. No item is read. */
 bool store_register_any(struct store *s, struct slice prefix);

@@ -112,7 +112,7 @@ struct secondary_home store_secondary_home(const struct store *s);
 
 /* Brings the liveness bitmaps up to date, until the store is called again. An
  * expired item is not live. KV_ENOMEM. */
-MUST_CHECK int store_know_live(struct store *s);
+[[nodiscard]] int store_know_live(struct store *s);
 
 /* Whether that would take little time. From the first call on, background work
  * sees to it. */
@@ -139,7 +139,7 @@ bool store_awaits_items(const struct store *s, const struct segment *seg);
 
 /* After store_know_live(): where the live item of a key is. KV_ENOTFOUND,
  * KV_EDAMAGED. */
-MUST_CHECK int store_locate(struct store *s, struct slice key, unsigned *slot,
-			    uint64_t *offset);
+[[nodiscard]] int store_locate(struct store *s, struct slice key,
+			       unsigned *slot, uint64_t *offset);
 
 #endif

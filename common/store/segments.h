@@ -43,8 +43,8 @@ static inline struct segment *segments_from(const struct segment_table *t,
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 /* Puts the segment into a free slot; `dir` is for the message. */
-MUST_CHECK int segments_add(struct segment_table *t, struct segment *seg,
-			    const char *dir);
+[[nodiscard]] int segments_add(struct segment_table *t, struct segment *seg,
+			       const char *dir);
 /* Takes it out. */
 void segments_forget(struct segment_table *t, struct segment *seg);
 /* Takes it out and frees it. */
@@ -105,27 +105,27 @@ struct store;
  * a segment that has it; its number goes to *number. 0 or KV_ENOMEM. Not while
  * another segment is getting its name.
  */
-MUST_CHECK int segments_make_manifest(struct segment_table *t,
-				      const struct segment *seg, char *at,
-				      uint64_t *number);
+[[nodiscard]] int segments_make_manifest(struct segment_table *t,
+					 const struct segment *seg, char *at,
+					 uint64_t *number);
 
 /* Only if no segment is missing: takes out those that compaction had removed,
  * and appends their numbers to `dropped`, unless that is NULL. A Raft node
  * detects a copy by itself. KV_EFORMAT: some may have data that is nowhere
  * else, and all stay. */
-MUST_CHECK int store_drop_obsolete(struct store *s, struct buf *dropped);
+[[nodiscard]] int store_drop_obsolete(struct store *s, struct buf *dropped);
 /* The first later segment of the log; or NULL. */
 struct segment *segments_next_in_log(const struct segment_table *t,
 				     const struct segment *seg);
 /* For a segment whose end had to be searched, and whose last change has that
  * version. KV_EFORMAT: it is from an older copy than other files. */
-MUST_CHECK int store_check_end(const struct store *s, const struct segment *seg,
-			       uint64_t version);
+[[nodiscard]] int store_check_end(const struct store *s,
+				  const struct segment *seg, uint64_t version);
 /* The same for salvage, of all that are not obsolete and can be read. */
-MUST_CHECK int store_check_ends(struct store *s);
+[[nodiscard]] int store_check_ends(struct store *s);
 /* Deletes their files, once the store has opened without them. */
-MUST_CHECK int store_remove_obsolete(struct store *s,
-				     const struct buf *dropped);
+[[nodiscard]] int store_remove_obsolete(struct store *s,
+					const struct buf *dropped);
 
 /* Called with the number of a segment that is missing; 0: the newest ones are,
  * whichever they were. What it returns ends the search if it is not 0. */
@@ -133,9 +133,9 @@ typedef int store_missing_fn(void *arg, uint64_t number);
 
 /* After the segments have been opened: finds those that are missing. 0, what fn
  * returned, or the error of reading a manifest. */
-MUST_CHECK int store_find_missing(struct store *s, store_missing_fn *fn,
-				  void *arg);
+[[nodiscard]] int store_find_missing(struct store *s, store_missing_fn *fn,
+				     void *arg);
 /* The same: 0, or KV_EDAMAGED, naming the first. */
-MUST_CHECK int store_check_files(struct store *s);
+[[nodiscard]] int store_check_files(struct store *s);
 
 #endif

@@ -84,7 +84,7 @@ void space_look(struct store *s);
 void space_look_again(struct store *s, uint64_t now_ms);
 
 /* 0, or KV_EFULL: the record does not fit. That starts a sweep. */
-MUST_CHECK int space_admit(struct store *s, const struct space_request *w);
+[[nodiscard]] int space_admit(struct store *s, const struct space_request *w);
 /* Whether the next writer's sweep would make room, by freeing so many bytes. */
 bool space_would_suffice(const struct store *s, uint64_t garbage);
 /* Whether the first group has to wait for disk space. */

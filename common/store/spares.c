@@ -69,7 +69,7 @@ void spares_take(struct store *s, struct group *g, uint64_t need)
 static void drop(struct store *s, struct spare spare)
 {
 	if (spare.file != NULL)
-		(void)!fs_unlink(s->fs, spare.path);
+		(void)fs_unlink(s->fs, spare.path);
 	file_close(spare.file);
 	free(spare.path);
 }

@@ -118,12 +118,12 @@ struct store_options {
  * fs_unlock(). Without this, store_open() locks it until store_close().
  * KV_ELOCKED: others have it, and had for lock_timeout_ms.
  */
-MUST_CHECK int store_lock(struct fs **out, const char *dir,
-			  const struct store_options *options);
+[[nodiscard]] int store_lock(struct fs **out, const char *dir,
+			     const struct store_options *options);
 
 /* Opens and recovers; everything that it will serve is on disk on return. */
-MUST_CHECK int store_open(struct store **out, const char *dir,
-			  const struct store_options *options);
+[[nodiscard]] int store_open(struct store **out, const char *dir,
+			     const struct store_options *options);
 
 /* Whether another process may be writing; see open/reader.h. */
 bool store_is_snapshot(const struct store *s);
@@ -208,8 +208,8 @@ void store_restore_lengths(struct store *s);
 
 /* The item of a key as bytes, for another store that lacks it, appended to
  * `out`. KV_ENOTFOUND, KV_EDAMAGED, KV_ENOMEM. */
-MUST_CHECK int store_item_bytes(struct store *s, struct slice key,
-				struct buf *out);
+[[nodiscard]] int store_item_bytes(struct store *s, struct slice key,
+				   struct buf *out);
 /* Puts such an item in the place of the damaged one, if it is the same. Until
  * store_sync_healed() a power cut damages it again. KV_ENOTFOUND: it is
  * another, or not missed; KV_EDATA: it is damaged itself; KV_EIO, KV_ENOMEM. */
@@ -259,7 +259,7 @@ int store_flush_end(struct store *s, struct store_flush *job);
 bool store_flush_sync_failed(const struct store_flush *job);
 
 /* Flushes in place until all is durable. */
-MUST_CHECK int store_sync(struct store *s);
+[[nodiscard]] int store_sync(struct store *s);
 
 /* The next piece of background work; NULL if there is none now or one is under
  * way. A failed task never harms what is stored: it is tried again later. */
@@ -274,7 +274,7 @@ unsigned store_tasks_per_flush(const struct store *s);
 bool store_reclaim_beside_task(struct store *s);
 
 /* All background work that there is, in place. */
-MUST_CHECK int store_maintain(struct store *s);
+[[nodiscard]] int store_maintain(struct store *s);
 /* The same after KV_EFULL: it looks for garbage even if little is expected. The
  * next write tells whether that has helped. */
 int store_make_room(struct store *s);
@@ -297,7 +297,7 @@ bool store_may_rest(const struct store *s, unsigned ms);
 /* Prepares the store of a STORE_DEMAND_SERVER. If it is large, requests load
  * the keys that they need, and it compacts when it is closed. If that cannot
  * wait, store_load_step() loads the other keys; true: call it again soon. */
-MUST_CHECK int store_serve(struct store *s);
+[[nodiscard]] int store_serve(struct store *s);
 bool store_load_step(struct store *s);
 
 /* For a program, before a reply is revealed: keys that have
@@ -347,7 +347,7 @@ bool store_needs_upgrade(const char *dir);
 
 /* Whoever opens the store in dir next takes what it holds for all that it had,
  * though the end of its log may be gone. */
-MUST_CHECK int store_forget_mark(const char *dir, struct fs *fs);
+[[nodiscard]] int store_forget_mark(const char *dir, struct fs *fs);
 
 /* For a store that is not open: if its disk is nearly full, frees space that
  * holds no data. That is its spares and its search index, and if it is
@@ -358,17 +358,17 @@ bool store_free_unused(struct fs *fs, const char *dir, bool damaged);
  * (NULL: none), to DIR/damaged-N, whose path goes to `path`. Nothing is
  * deleted.
  */
-MUST_CHECK int store_quarantine(struct fs *fs, const char *dir,
-				const char *also, char *path, size_t size);
+[[nodiscard]] int store_quarantine(struct fs *fs, const char *dir,
+				   const char *also, char *path, size_t size);
 
 /* Deletes the files of a store that is not open. What a crash leaves of it does
  * not open, or is empty. */
-MUST_CHECK int store_destroy(struct fs *fs, const char *dir);
+[[nodiscard]] int store_destroy(struct fs *fs, const char *dir);
 
 /* Which server holds the store in dir: its address into *address (caller
  * frees; NULL if nobody with an address holds it). If DIR/lock is gone, that is
  * a guess. */
-MUST_CHECK int store_find_server(const char *dir, char **address);
+[[nodiscard]] int store_find_server(const char *dir, char **address);
 
 /* Verification: reads every byte and reports. Also of a store that somebody has
  * open for writing; then what was written last may not be looked at. `in_use`:
@@ -378,12 +378,12 @@ struct store_check_report {
 	uint64_t segments, records, items, live, bytes;
 	char damage[512]; /* first damage: file, offset, what; "" if sound */
 };
-MUST_CHECK int store_check(const char *dir, struct fs *fs,
-			   struct store_check_report *report);
+[[nodiscard]] int store_check(const char *dir, struct fs *fs,
+			      struct store_check_report *report);
 /* The same, and puts a line into the empty `all` for each damaged value, and
  * for other damage the first of each segment. */
-MUST_CHECK int store_check_all(const char *dir, struct fs *fs,
-			       struct store_check_report *report,
-			       struct buf *all);
+[[nodiscard]] int store_check_all(const char *dir, struct fs *fs,
+				  struct store_check_report *report,
+				  struct buf *all);
 
 #endif

@@ -28,7 +28,7 @@ void trim_segment(const struct segment *seg)
 	uint64_t end = needed_bytes(seg);
 
 	if (end < seg->mapped)
-		(void)!file_punch(seg->file, end, seg->mapped - end);
+		(void)file_punch(seg->file, end, seg->mapped - end);
 }
 
 uint64_t trim_disk_bytes(const struct segment *seg)
@@ -50,5 +50,5 @@ void trim_before_close(struct store *s)
 		space_look(s);
 	ballast = space_wants_ballast(s, true);
 	if (ballast != 0)
-		(void)!ballast_fill(s->fs, s->dir, ballast);
+		(void)ballast_fill(s->fs, s->dir, ballast);
 }

@@ -175,8 +175,8 @@ static void filter(struct scope *s)
 		q.sort = words->text;
 	if (select_documents(s) == 0) {
 		select_results(s);
-		(void)!(words->fuzzy ? group_selected(s, &answer)
-				     : order_selected(&top));
+		(void)(words->fuzzy ? group_selected(s, &answer)
+				    : order_selected(&top));
 	}
 	answer_release(&answer);
 	top_release(&top);

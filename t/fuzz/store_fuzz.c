@@ -278,7 +278,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		ask(s, OP_SCAN, NULL);
 		ask(s, OP_INFO, NULL);
 		ask(s, OP_SET, &c);
-		(void)!store_maintain(s);
+		(void)store_maintain(s);
 		(void)store_close(s);
 	}
 	simfs_free(sim);

@@ -23,12 +23,12 @@ struct merger {
 
 /* Takes the run over, also if it fails. Add older runs first. It is a
  * sorter_run_fn. */
-MUST_CHECK int merger_add(void *merger, struct run *run);
+[[nodiscard]] int merger_add(void *merger, struct run *run);
 
 /* Gets each key that exists, with its data. A result other than 0 ends the
  * merge and is returned. */
 typedef int merger_entry_fn(void *arg, const struct entry *e);
-MUST_CHECK int merger_run(struct merger *m, merger_entry_fn *fn, void *arg);
+[[nodiscard]] int merger_run(struct merger *m, merger_entry_fn *fn, void *arg);
 
 void merger_release(struct merger *m);
 

@@ -30,13 +30,14 @@ struct pack {
 	unsigned refs;
 };
 
-MUST_CHECK int pack_open(struct pack **out, struct packer *z, struct fs *fs,
-			 const char *path);
-MUST_CHECK int pack_create(struct pack **out, struct packer *z, struct fs *fs,
-			   const char *path, enum pack_level level);
+[[nodiscard]] int pack_open(struct pack **out, struct packer *z, struct fs *fs,
+			    const char *path);
+[[nodiscard]] int pack_create(struct pack **out, struct packer *z,
+			      struct fs *fs, const char *path,
+			      enum pack_level level);
 /* A file in `dir` that has no name. */
-MUST_CHECK int pack_create_temporary(struct pack **out, struct packer *z,
-				     struct fs *fs, const char *dir);
+[[nodiscard]] int pack_create_temporary(struct pack **out, struct packer *z,
+					struct fs *fs, const char *dir);
 
 static inline struct pack *pack_hold(struct pack *p)
 {
@@ -47,19 +48,19 @@ static inline struct pack *pack_hold(struct pack *p)
 void pack_drop(struct pack *p); /* the last one closes it; NULL is allowed */
 
 /* Appends the bytes as a frame, or as they are. */
-MUST_CHECK int pack_put(struct pack *p, struct slice bytes,
-			struct frame_ref *ref);
-MUST_CHECK int pack_put_plain(struct pack *p, struct slice bytes);
+[[nodiscard]] int pack_put(struct pack *p, struct slice bytes,
+			   struct frame_ref *ref);
+[[nodiscard]] int pack_put_plain(struct pack *p, struct slice bytes);
 
 /* Appends all bytes of another pack. */
-MUST_CHECK int pack_copy(struct pack *p, struct pack *from);
-MUST_CHECK int pack_sync(struct pack *p);
+[[nodiscard]] int pack_copy(struct pack *p, struct pack *from);
+[[nodiscard]] int pack_sync(struct pack *p);
 
 /* Replaces the contents of `out` by those of a frame, at most `max` bytes. */
-MUST_CHECK int pack_get(struct pack *p, const struct frame_ref *ref,
-			uint64_t max, struct buf *out);
-MUST_CHECK int pack_get_plain(struct pack *p, uint64_t offset, char *to,
-			      size_t len);
+[[nodiscard]] int pack_get(struct pack *p, const struct frame_ref *ref,
+			   uint64_t max, struct buf *out);
+[[nodiscard]] int pack_get_plain(struct pack *p, uint64_t offset, char *to,
+				 size_t len);
 
 /* KV_EDAMAGED and KV_ENOMEM, with their texts. */
 int pack_damaged(const struct pack *p, uint64_t offset);

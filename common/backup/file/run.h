@@ -25,9 +25,9 @@ struct run_writer {
 
 void run_writer_init(struct run_writer *w, struct pack *pack);
 /* The entry has its data, and no ENTRY_LARGE. */
-MUST_CHECK int run_writer_add(struct run_writer *w, const struct entry *e);
+[[nodiscard]] int run_writer_add(struct run_writer *w, const struct entry *e);
 /* Ends the block; w->run is then complete, until more is added. */
-MUST_CHECK int run_writer_finish(struct run_writer *w);
+[[nodiscard]] int run_writer_finish(struct run_writer *w);
 void run_writer_release(struct run_writer *w); /* with w->run */
 
 struct run_reader {
@@ -43,14 +43,14 @@ void run_reader_init(struct run_reader *r, const struct run *run,
 		     struct slice from);
 /* For many lookups in a run without ENTRY_PREFIX: list its blocks once, and the
  * same takes O(log n). */
-MUST_CHECK int run_list_blocks(const struct run *run, struct buf *list);
+[[nodiscard]] int run_list_blocks(const struct run *run, struct buf *list);
 void run_reader_seek(struct run_reader *r, const struct run *run,
 		     const struct buf *list, struct slice from);
 /* 1 and r->entry; 0 at the end; or KV_E... */
-MUST_CHECK int run_reader_next(struct run_reader *r);
+[[nodiscard]] int run_reader_next(struct run_reader *r);
 /* Gives an entry of this run with ENTRY_LARGE its data, which go to `room`. */
-MUST_CHECK int run_load(const struct run *run, struct entry *e,
-			struct buf *room);
+[[nodiscard]] int run_load(const struct run *run, struct entry *e,
+			   struct buf *room);
 void run_reader_release(struct run_reader *r);
 
 #endif

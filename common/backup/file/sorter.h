@@ -23,8 +23,8 @@ struct sorter {
 };
 
 /* 0 or KV_E... */
-MUST_CHECK int sorter_add(struct sorter *s, const struct entry *e);
-MUST_CHECK int sorter_flush(struct sorter *s);
+[[nodiscard]] int sorter_add(struct sorter *s, const struct entry *e);
+[[nodiscard]] int sorter_flush(struct sorter *s);
 void sorter_release(struct sorter *s);
 
 #endif

@@ -74,14 +74,15 @@ const struct span *volume_span(const struct volume *v, uint64_t version);
 
 /* Writing: set `pack`, add runs (a sorter_run_fn) and commits in order, fill in
  * the summary, and finish, which syncs the file. */
-MUST_CHECK int volume_add_run(void *volume, struct run *run);
+[[nodiscard]] int volume_add_run(void *volume, struct run *run);
 void volume_add_commit(struct volume *v, uint64_t version, uint64_t time);
-MUST_CHECK int volume_finish(struct volume *v);
+[[nodiscard]] int volume_finish(struct volume *v);
 
 /* Reading: set `pack`, and read the summary; then perhaps the directory; then
  * perhaps the runs. KV_EFORMAT: a later release wrote it. */
-MUST_CHECK int volume_read_summary(struct volume *v);
-MUST_CHECK int volume_read_directory(struct volume *v);
-MUST_CHECK int volume_each_run(struct volume *v, sorter_run_fn *fn, void *arg);
+[[nodiscard]] int volume_read_summary(struct volume *v);
+[[nodiscard]] int volume_read_directory(struct volume *v);
+[[nodiscard]] int volume_each_run(struct volume *v, sorter_run_fn *fn,
+				  void *arg);
 
 #endif

@@ -25,7 +25,7 @@ static void check_again(struct explorer *ex, struct simfs *sim,
 			   sizeof(first->value)) != 0)
 			explorer_tell(ex, what,
 				      slice_str("the contents differ\n"));
-		(void)!store_close(s);
+		(void)store_close(s);
 	}
 	simfs_free(next);
 }
@@ -60,7 +60,7 @@ static void check(struct explorer *ex, struct simfs *sim)
 	check_again(ex, sim, &first, "after opening a second time");
 	if (!explorer_failed(ex) && ex->tried % 2 == 0)
 		check_write(ex, sim, s, which, &first);
-	(void)!store_close(s);
+	(void)store_close(s);
 }
 
 int power_explore(const struct power_options *options,

@@ -69,7 +69,7 @@ struct store *explorer_open(struct explorer *ex, struct simfs *sim,
 		explorer_tell(ex, what, buf_slice(&why));
 	} else if (!ex->kind->work->matches(ex->work, s, &why)) {
 		explorer_tell(ex, what, buf_slice(&why));
-		(void)!store_close(s);
+		(void)store_close(s);
 		s = NULL;
 	}
 	buf_release(&why);
@@ -81,7 +81,7 @@ void explorer_look(struct explorer *ex, struct simfs *sim, const char *what)
 	struct store *s = explorer_open(ex, sim, what);
 
 	if (s != NULL)
-		(void)!store_close(s);
+		(void)store_close(s);
 }
 
 struct simfs *explorer_cycle(struct explorer *ex, struct simfs *sim)
@@ -169,7 +169,7 @@ static bool fail_recovery(struct explorer *ex, struct simfs *sim, uint64_t nth)
 				ex,
 				"recovery continued after a failed operation",
 				buf_slice(&why));
-		(void)!store_close(s);
+		(void)store_close(s);
 	}
 	buf_release(&why);
 	if (simfs_fired(sim) == 0)
@@ -206,7 +206,7 @@ static void check_recovery(struct explorer *ex, const struct simfs_cut *cut,
 	simfs_watch(sim, cut_recovery, ex);
 	if (workload_open(ex->kind->work, sim, &s) == 0) {
 		simfs_watch(sim, NULL, NULL);
-		(void)!store_close(s);
+		(void)store_close(s);
 	}
 	simfs_free(sim);
 	for (uint64_t nth = 1; more && !explorer_failed(ex); nth++) {

@@ -42,10 +42,10 @@ struct explorer_kind {
 
 /* Explores a kind of workload; `work` is room for one, owned by the caller. As
  * power_explore(). */
-MUST_CHECK int explorer_run(const struct explorer_kind *kind,
-			    struct workload *work,
-			    const struct power_options *options,
-			    struct power_report *report);
+[[nodiscard]] int explorer_run(const struct explorer_kind *kind,
+			       struct workload *work,
+			       const struct power_options *options,
+			       struct power_report *report);
 
 /* ---- for check() ---- */
 

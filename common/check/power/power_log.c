@@ -19,7 +19,7 @@ static void check_goes_on(struct explorer *ex, struct simfs *sim)
 		r = log_script_append(s, 999, 0, slice_str("and on"));
 		if (r == 0)
 			r = store_sync(s);
-		(void)!store_close(s);
+		(void)store_close(s);
 	}
 	if (r == 0)
 		r = workload_open(ex->kind->work, sim, &s);
@@ -28,7 +28,7 @@ static void check_goes_on(struct explorer *ex, struct simfs *sim)
 		    store_log_term(s, last, &term) != 0 || term != 999 ||
 		    store_log_commit(s, last) != 0)
 			why = slice_str("the entry is missing\n");
-		(void)!store_close(s);
+		(void)store_close(s);
 	} else {
 		why = slice_str(err_text());
 	}

@@ -38,15 +38,15 @@ struct log_model {
 };
 
 /* Of an empty store. */
-MUST_CHECK int log_model_init(struct log_model *m);
+[[nodiscard]] int log_model_init(struct log_model *m);
 void log_model_release(struct log_model *m);
 
 /* The model's next entry was appended to s; `values` is what it led to.
  * KV_EDAMAGED: s lacks it, or it is not of this term. */
-MUST_CHECK int log_model_append(struct log_model *m, struct store *s,
-				uint64_t term, const uint64_t *values);
+[[nodiscard]] int log_model_append(struct log_model *m, struct store *s,
+				   uint64_t term, const uint64_t *values);
 /* Its entries from index on are about to be others. */
-MUST_CHECK int log_model_truncate(struct log_model *m, uint64_t index);
+[[nodiscard]] int log_model_truncate(struct log_model *m, uint64_t index);
 /* A snapshot of what was committed at index took the log's place. */
 void log_model_switch(struct log_model *m, uint64_t index);
 /* Up to this entry, all are on disk; what is beyond the last does not count. */

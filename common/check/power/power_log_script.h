@@ -18,7 +18,7 @@ extern const struct workload_kind log_script_kind;
 
 /* Appends to a follower's log an entry that sets a key, or deletes it if the
  * value is empty. 0 or the store's error. */
-MUST_CHECK int log_script_append(struct store *s, uint64_t term, unsigned key,
-				 struct slice value);
+[[nodiscard]] int log_script_append(struct store *s, uint64_t term,
+				    unsigned key, struct slice value);
 
 #endif

@@ -29,7 +29,7 @@ struct model {
 	size_t acked; /* index of the last state that was acknowledged */
 };
 
-MUST_CHECK int model_init(struct model *m);
+[[nodiscard]] int model_init(struct model *m);
 void model_release(struct model *m);
 
 /* "a-00", "b-01", "c-02", "a-03", ...: three prefixes. */

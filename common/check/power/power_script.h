@@ -24,7 +24,7 @@ extern const struct workload_kind script_kind;
  * exactly and would make what the crash left behind it look like the next
  * record. `state` follows. 0 or the store's error.
  */
-MUST_CHECK int script_write_once(struct store *s, const struct model *m,
-				 size_t which, struct model_state *state);
+[[nodiscard]] int script_write_once(struct store *s, const struct model *m,
+				    size_t which, struct model_state *state);
 
 #endif

@@ -52,7 +52,7 @@ int workload_begin(struct workload *w, const struct workload_kind *kind,
 void workload_end(struct workload *w)
 {
 	if (w->store != NULL)
-		(void)!store_close(w->store);
+		(void)store_close(w->store);
 	w->store = NULL;
 	w->kind->end(w);
 	request_free(w->stepped_req);
@@ -264,7 +264,7 @@ static bool writes_come_back(struct workload *w)
 
 	for (unsigned i = 0; ok && i < 3 && store_is_full(w->store, &why);
 	     i++) {
-		(void)!fs_sync_dir(simfs_fs(w->sim), "/"); /* time passes */
+		(void)fs_sync_dir(simfs_fs(w->sim), "/"); /* time passes */
 		ok = workload_maintain(w);
 	}
 	w->crowded = false;

@@ -79,12 +79,12 @@ int workload_end_steps(struct workload *w);
 struct store_options workload_options(const struct workload_kind *kind,
 				      struct simfs *sim);
 /* Opens the store that is in `sim`, or makes it. store_close() it. */
-MUST_CHECK int workload_open(const struct workload_kind *kind,
-			     struct simfs *sim, struct store **out);
+[[nodiscard]] int workload_open(const struct workload_kind *kind,
+				struct simfs *sim, struct store **out);
 
-MUST_CHECK int workload_begin(struct workload *w,
-			      const struct workload_kind *kind,
-			      struct simfs *sim, uint64_t seed);
+[[nodiscard]] int workload_begin(struct workload *w,
+				 const struct workload_kind *kind,
+				 struct simfs *sim, uint64_t seed);
 /* Closes the store and releases all but `sim`. */
 void workload_end(struct workload *w);
 

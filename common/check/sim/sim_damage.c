@@ -185,9 +185,8 @@ static void flip(struct sim_run *run, unsigned node, const char *path)
 		return;
 	at = sim_run_draw(run, size);
 	for (; n != 0; n--) {
-		(void)!simfs_damage(
-			disk, path, at,
-			(unsigned char)(1 + sim_run_draw(run, 255)));
+		(void)simfs_damage(disk, path, at,
+				   (unsigned char)(1 + sim_run_draw(run, 255)));
 		/* Side by side, or anywhere. */
 		at = sim_run_draw(run, 2) != 0 && at + 1 < size
 			     ? at + 1
@@ -207,7 +206,7 @@ static void cut_short(struct sim_run *run, unsigned node, const char *path)
 		size = 0;
 	file_close(f);
 	if (size != 0)
-		(void)!simfs_cut_short(disk, path, sim_run_draw(run, size));
+		(void)simfs_cut_short(disk, path, sim_run_draw(run, size));
 }
 
 /* ---- a node ---- */
@@ -259,7 +258,7 @@ void sim_damage(struct sim_run *run, unsigned node)
 		return;
 	}
 	sim_log(run->net, "n%u's disk loses '%s'", node, v.path);
-	(void)!fs_unlink(simfs_fs(sim_disk(run->net, node)), v.path);
+	(void)fs_unlink(simfs_fs(sim_disk(run->net, node)), v.path);
 }
 
 int sim_start_hurt(struct sim_run *run, unsigned node)
@@ -388,7 +387,7 @@ static int read_disk(struct sim_run *run, unsigned node)
 				     slice_str(PRIMARY_MEMBERS_KEY), ignore,
 				     NULL) == KV_EDAMAGED)
 			r = KV_EDAMAGED;
-		(void)!store_close(s);
+		(void)store_close(s);
 	}
 	simfs_free(copy);
 	return r;

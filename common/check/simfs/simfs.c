@@ -554,7 +554,7 @@ static int sim_pwrite(struct file *f, const void *buf, size_t len, uint64_t off)
 	if (r == 0)
 		r = simfs_node_write(h->node, buf, len, off);
 	else if (st.written > 0 && !h->sim->dead)
-		(void)!simfs_node_write(
+		(void)simfs_node_write(
 			h->node, buf, st.written < len ? st.written : len, off);
 	return simfs_step_end(&st, r);
 }

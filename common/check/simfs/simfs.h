@@ -145,13 +145,13 @@ void simfs_clear_faults(struct simfs *sim);
 uint64_t simfs_fired(const struct simfs *sim); /* times that any struck */
 
 /* Changes one byte in place, on disk and for readers: damage. */
-MUST_CHECK int simfs_damage(struct simfs *sim, const char *path, uint64_t off,
-			    unsigned char xor_with);
+[[nodiscard]] int simfs_damage(struct simfs *sim, const char *path,
+			       uint64_t off, unsigned char xor_with);
 
 /* Cuts a file short, on disk and for readers. Maps of it may still be read
  * behind its end, and show zeros, as file_map() says. */
-MUST_CHECK int simfs_cut_short(struct simfs *sim, const char *path,
-			       uint64_t size);
+[[nodiscard]] int simfs_cut_short(struct simfs *sim, const char *path,
+				  uint64_t size);
 
 /* ---- the page cache ---- */
 
@@ -229,7 +229,8 @@ struct simfs_cut {
 	size_t npieces;
 };
 
-MUST_CHECK int simfs_cut_init(struct simfs_cut *cut, const struct simfs *sim);
+[[nodiscard]] int simfs_cut_init(struct simfs_cut *cut,
+				 const struct simfs *sim);
 void simfs_cut_release(struct simfs_cut *cut);
 
 /* The file system that a restart finds: choice[i] is the version of piece i.
@@ -271,9 +272,9 @@ struct simfs_walk {
 	bool exhaustive;
 };
 
-MUST_CHECK int simfs_walk_init(struct simfs_walk *w,
-			       const struct simfs_cut *cut, uint64_t limit,
-			       uint64_t seed);
+[[nodiscard]] int simfs_walk_init(struct simfs_walk *w,
+				  const struct simfs_cut *cut, uint64_t limit,
+				  uint64_t seed);
 const unsigned *simfs_walk_next(struct simfs_walk *w); /* NULL: the end */
 void simfs_walk_release(struct simfs_walk *w);
 

@@ -362,7 +362,7 @@ static int follow_open(kv **db, const struct follow_job *job, struct out *out,
 	f.out = &input;
 	r = follow(db, &f);
 	buf_clear(&input.buf); /* what was not handled comes again */
-	(void)!out_close(&input);
+	(void)out_close(&input);
 	*status = f.status;
 	return r;
 }

@@ -32,7 +32,8 @@ struct copy {
 };
 
 /* KV_ENOMEM. Release it in any case. */
-MUST_CHECK int copy_init(struct copy *c, const struct mirror_options *options);
+[[nodiscard]] int copy_init(struct copy *c,
+			    const struct mirror_options *options);
 void copy_release(struct copy *c);
 
 /* Whether the key is among those that are copied. */
@@ -60,7 +61,7 @@ bool copy_has_failed(const struct copy *c);
 
 /* Writes the batch as one record. 0, COPY_PAUSED, or KV_E... with err_text();
  * unless it is 0, the batch stays. */
-MUST_CHECK int copy_write(struct copy *c);
+[[nodiscard]] int copy_write(struct copy *c);
 
 /* After a flush: whether a full disk has undone writes. Rewind then. */
 bool copy_was_rolled_back(const struct copy *c);

@@ -39,6 +39,6 @@ bool hit_check_next(struct hit_check *c, struct lookup *l);
 /* For lookup.seen. */
 void hit_check_see(struct hit_check *c, size_t i, const struct item *item);
 /* After the lookup of `n` keys. 0, KV_ETOOBIG or KV_ENOMEM. */
-MUST_CHECK int hit_check_take(struct hit_check *c, size_t n);
+[[nodiscard]] int hit_check_take(struct hit_check *c, size_t n);
 
 #endif

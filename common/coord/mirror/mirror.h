@@ -46,13 +46,13 @@ struct mirror_options {
 
 /* Opens or creates MIRROR_DIR in `dir`. A store there that does not open is
  * replaced by an empty one, and that is logged. */
-MUST_CHECK int mirror_open_store(struct store **out, const char *dir,
-				 const struct store_options *options,
-				 const struct mirror_events *events);
+[[nodiscard]] int mirror_open_store(struct store **out, const char *dir,
+				    const struct store_options *options,
+				    const struct mirror_events *events);
 
 /* On success, the new coordinator owns `upstream`. KV_EUSAGE: that has no
  * change log; KV_ENOMEM. */
-MUST_CHECK int mirror_new(struct coord **out, struct coord *upstream,
-			  const struct mirror_options *options);
+[[nodiscard]] int mirror_new(struct coord **out, struct coord *upstream,
+			     const struct mirror_options *options);
 
 #endif

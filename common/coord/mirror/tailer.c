@@ -264,7 +264,7 @@ void tailer_tick(struct tailer *t, uint64_t now_ms)
 	if (t->stream != NULL && t->copy.moved && !copy_has_changes(&t->copy) &&
 	    now_ms >= t->saved_ms + SAVE_MS) {
 		t->saved_ms = now_ms;
-		(void)!copy_write(&t->copy);
+		(void)copy_write(&t->copy);
 	}
 }
 

@@ -44,8 +44,8 @@ struct tailer {
 
 /* Subscribes. KV_EUSAGE: there is no change log; KV_ENOMEM. Release it in any
  * case. */
-MUST_CHECK int tailer_init(struct tailer *t, struct coord *upstream,
-			   const struct mirror_options *options);
+[[nodiscard]] int tailer_init(struct tailer *t, struct coord *upstream,
+			      const struct mirror_options *options);
 void tailer_release(struct tailer *t);
 
 /* Ends the subscription for good. */

@@ -145,7 +145,7 @@ static struct primary_holdings primary_holdings(const struct primary *p)
 	}
 	held.version =
 		MIN(store_durable(p->store), store_log_committed(p->store));
-	(void)!store_log_term(p->store, held.version, &held.origin);
+	(void)store_log_term(p->store, held.version, &held.origin);
 	return held;
 }
 
@@ -158,7 +158,7 @@ static void recall_commit(struct primary *p)
 
 	if (store_log_term(p->store, was->version, &term) == 0 &&
 	    term == was->origin)
-		(void)!store_log_commit(p->store, was->version);
+		(void)store_log_commit(p->store, was->version);
 }
 
 /* The files of the store may be older than the node's others, or another
@@ -691,7 +691,7 @@ static void pulse(struct primary *p)
 	p->events.start_side_job(p->events.arg, run_pulse, end_pulse, p);
 	/* Somebody has deleted it, or put another in its place. */
 	if (!primary_state_stands(&p->state, p->fs, p->options.dir))
-		(void)!primary_save(p);
+		(void)primary_save(p);
 }
 
 static bool has_news(const struct primary *p)

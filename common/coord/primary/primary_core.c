@@ -88,7 +88,7 @@ void primary_begin_round(struct primary *p)
 {
 	/* If it fails, the node is about to be told that it leads no more. */
 	if (p->core.has_reads && p->core.leads)
-		(void)!raft_read(p->core.raft, p->now, &p->core.round);
+		(void)raft_read(p->core.raft, p->now, &p->core.round);
 	p->core.has_reads = false;
 }
 

@@ -332,7 +332,7 @@ static void put_entries(struct primary *p, uint64_t index, struct buf *out)
 	if (index == 0 || index < store_log_first(p->store) || index > last)
 		return;
 	if (store_log_read(p->store, index, last, WHOLE_MAX, out, &got) != 0)
-		(void)!store_log_read(p->store, index, index, 1, out, &got);
+		(void)store_log_read(p->store, index, index, 1, out, &got);
 	end_part(out, part);
 }
 

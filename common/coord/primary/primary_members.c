@@ -359,7 +359,7 @@ static void add_peer(struct members *peers, const struct member *m)
 
 	if (old != NULL)
 		members_drop(peers, old->id);
-	(void)!members_add(peers, m); /* of too many, the first are kept */
+	(void)members_add(peers, m); /* of too many, the first are kept */
 }
 
 /* A link stays where it is, even if the member list has a new address for it:

@@ -345,7 +345,7 @@ void primary_state_pulse(struct fs *fs, const char *dir,
 				 (unsigned long long)sum_of(held));
 			if (!needs_generation(fs, dir, &id) ||
 			    stamp_pulse(fs, path, text))
-				(void)!file_pwrite(f, text, strlen(text), 0);
+				(void)file_pwrite(f, text, strlen(text), 0);
 		}
 		file_close(f);
 	}

@@ -63,8 +63,8 @@ struct primary_state {
 
 /* The loss is COPIED if the file was not written where it is, whatever it says.
  * KV_ENOTFOUND: there is none. KV_EDAMAGED, KV_EFORMAT, KV_EIO, KV_ENOMEM. */
-MUST_CHECK int primary_state_load(struct primary_state *state, struct fs *fs,
-				  const char *dir);
+[[nodiscard]] int primary_state_load(struct primary_state *state, struct fs *fs,
+				     const char *dir);
 /* Whether the file that was saved last is still there. */
 bool primary_state_stands(const struct primary_state *state, struct fs *fs,
 			  const char *dir);
@@ -94,7 +94,7 @@ static inline void primary_state_damaged(struct primary_state *state)
 		state->loss = PRIMARY_DAMAGED;
 }
 /* Fills in `dir` and `file`. */
-MUST_CHECK int primary_state_save(struct primary_state *state, struct fs *fs,
-				  const char *dir);
+[[nodiscard]] int primary_state_save(struct primary_state *state, struct fs *fs,
+				     const char *dir);
 
 #endif

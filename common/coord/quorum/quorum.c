@@ -413,8 +413,7 @@ static void heal(struct quorum *q, struct slice key)
 			return;
 		}
 		gone.tag = item.tag;
-		(void)!store_register_put(q->store, &gone,
-					  1); /* or next time */
+		(void)store_register_put(q->store, &gone, 1); /* or next time */
 	}
 	quorum_op_free(q, op);
 }

@@ -155,7 +155,7 @@ static void drop_lists(struct quorum *q)
 	if (store_register_walk(q->store, &range, range.from, note_list, &r) ==
 		    0 &&
 	    !buf_failed(&r.old))
-		(void)!drop(q->store, buf_slice(&r.old), r.nold);
+		(void)drop(q->store, buf_slice(&r.old), r.nold);
 	buf_release(&r.old);
 }
 
@@ -302,7 +302,7 @@ static void match(struct matching *m, const struct entry *here,
 		quorum_put_text(&m->lacks, key);
 	else if (m->packs && m->pack.len < LACKS_MAX)
 		/* What cannot be read here comes from another node. */
-		(void)!quorum_pack(m->q, key, &m->packed, &m->pack, &m->seq);
+		(void)quorum_pack(m->q, key, &m->packed, &m->pack, &m->seq);
 }
 
 static void match_lists(struct matching *m, struct slice here,
@@ -452,7 +452,7 @@ bool quorum_exchange(struct quorum *q, struct sweep_range *range, unsigned from,
 		if (is_under_way(q, from, key))
 			any = true;
 		else
-			(void)!quorum_pack(q, key, &packed, push, &seq);
+			(void)quorum_pack(q, key, &packed, push, &seq);
 	range->packed[from] = packed;
 	return any || push->len != 0;
 }

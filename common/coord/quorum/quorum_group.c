@@ -103,7 +103,7 @@ static void swap_store(struct quorum *q)
 	int r;
 
 	/* What it could not write any more goes with it. */
-	(void)!store_close(g->store);
+	(void)store_close(g->store);
 	g->store = NULL;
 	r = g->job.swap(g->job.swap_arg);
 	g->job = (struct group_job){0};
@@ -234,5 +234,5 @@ void quorum_group_close(struct quorum_group *g)
 	if (g->primary != NULL)
 		coord_free(quorum_group_coord(g));
 	if (g->store != NULL)
-		(void)!store_close(g->store);
+		(void)store_close(g->store);
 }

@@ -573,23 +573,23 @@ void quorum_fail_lock_replies(struct quorum *q);
 int quorum_open_tags(struct quorum *q);
 /* What this node has of a client's key. Where nothing is left it is a deletion
  * with the tag that everything was purged up to. KV_EDAMAGED, with the tag. */
-MUST_CHECK int quorum_look(struct quorum *q, struct slice key,
-			   struct register_item *item);
+[[nodiscard]] int quorum_look(struct quorum *q, struct slice key,
+			      struct register_item *item);
 /* Appends the key's item to `out`, if there is any, and all that must not be
  * seen apart from it and is not in the same message. Nobody may be told of it
  * before *seq is durable, which is raised. KV_EDAMAGED, KV_ENOMEM; KV_ETOOBIG:
  * that takes a job; KV_EUNAVAILABLE: see batch_job.fresh. */
-MUST_CHECK int quorum_pack(struct quorum *q, struct slice key,
-			   struct packed *packed, struct buf *out,
-			   uint64_t *seq);
+[[nodiscard]] int quorum_pack(struct quorum *q, struct slice key,
+			      struct packed *packed, struct buf *out,
+			      uint64_t *seq);
 /* The same without the rest of its batch, for when a majority has that. */
-MUST_CHECK int quorum_pack_bare(struct quorum *q, struct slice key,
-				struct buf *out, uint64_t *seq);
+[[nodiscard]] int quorum_pack_bare(struct quorum *q, struct slice key,
+				   struct buf *out, uint64_t *seq);
 /* Takes what is newer of a pack, all in one step. All of it, or what is newer
  * still, is on disk when *seq is, which is raised. 0, an enum quorum_refusal,
  * or KV_EDATA. */
-MUST_CHECK int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
-			   uint64_t *seq);
+[[nodiscard]] int quorum_take(struct quorum *q, struct slice pack,
+			      unsigned flags, uint64_t *seq);
 /* Keeps health.damaged_max true. The sooner after a finding, the lower it is.
  */
 void quorum_note_damage(struct quorum *q);
@@ -601,7 +601,7 @@ uint64_t quorum_issue(struct quorum *q, uint64_t seen);
 /* The disk has got further: maybe more tags can be given out. */
 void quorum_tags_stored(struct tag_clock *tags, struct store *store);
 /* Writes down what the node must know after a restart. 0 or KV_E... */
-MUST_CHECK int quorum_remember(struct quorum *q);
+[[nodiscard]] int quorum_remember(struct quorum *q);
 /* The disk has got further: how far, in writes that were ever made here. */
 void quorum_count_durable(struct durability *disk, struct store *store);
 /* What the members have reported of their disks; not all of it is saved yet. */
@@ -633,7 +633,7 @@ bool quorum_asked(struct quorum *q, unsigned from, uint64_t id,
 		  struct slice payload);
 /* Puts the values of all readings into op.pack; first, up to op.store_len,
  * those that a majority has yet to store. Errors as of quorum_pack(). */
-MUST_CHECK int quorum_put_values(struct quorum *q, struct quorum_op *op);
+[[nodiscard]] int quorum_put_values(struct quorum *q, struct quorum_op *op);
 void quorum_answered(struct quorum *q, unsigned from, uint64_t id,
 		     const struct quorum_head *head, struct slice payload);
 void quorum_tick_rounds(struct quorum *q);
@@ -689,7 +689,7 @@ __attribute__((format(printf, 4, 5))) void quorum_fail(struct quorum *q,
 /* Too few nodes can be reached; the client is told. */
 void quorum_fail_reach(struct quorum *q, struct quorum_op *op);
 /* A key for the operation to read. 0 or KV_ENOMEM. */
-MUST_CHECK int quorum_op_reads(struct quorum_op *op, struct slice key);
+[[nodiscard]] int quorum_op_reads(struct quorum_op *op, struct slice key);
 
 /* A connection's reads of a key take effect in order, although their rounds may
  * end in any. quorum_end_read() is for any operation that is freed. */

@@ -65,8 +65,8 @@ static inline bool pages_are_used_up(const struct pages *p)
 }
 
 /* The operation wants that range. 0 or KV_ENOMEM. */
-MUST_CHECK int pages_want(struct quorum_op *op, const struct range *range,
-			  struct slice after, const struct page_goal *goal);
+[[nodiscard]] int pages_want(struct quorum_op *op, const struct range *range,
+			     struct slice after, const struct page_goal *goal);
 /* The window of that range that has `after` becomes the first of op.pages.
  * NULL: there is none. */
 struct pages *pages_find(struct quorum_op *op, const struct range *range,

@@ -66,8 +66,8 @@ struct condition {
 };
 
 /* Errors as where_parse() and member_resolve(). Release it in any case. */
-MUST_CHECK int condition_init(struct condition *c, const struct scope *s,
-			      struct slice written);
+[[nodiscard]] int condition_init(struct condition *c, const struct scope *s,
+				 struct slice written);
 void condition_release(struct condition *c);
 
 /* With TRUTH_UNKNOWN, *culprit is the JSON text that cannot be compared. `room`
@@ -109,6 +109,7 @@ int condition_refuse(const struct condition *c, struct slice key,
 
 /* After all values, or with an index at any time. KV_EDATA: the member is
  * misspelt, or a suspicion has come true. */
-MUST_CHECK int condition_conclude(struct condition *c, const struct scope *s);
+[[nodiscard]] int condition_conclude(struct condition *c,
+				     const struct scope *s);
 
 #endif

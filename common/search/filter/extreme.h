@@ -20,11 +20,11 @@ struct extremes {
 	struct buf current, room; /* the document's key, or nothing */
 };
 
-MUST_CHECK int extremes_read(struct extremes *e, uint64_t hit,
-			     struct json_values *v);
-MUST_CHECK int extremes_add(struct extremes *e, size_t group);
-MUST_CHECK int extremes_take(struct extremes *e, const struct extremes *from,
-			     size_t group);
+[[nodiscard]] int extremes_read(struct extremes *e, uint64_t hit,
+				struct json_values *v);
+[[nodiscard]] int extremes_add(struct extremes *e, size_t group);
+[[nodiscard]] int extremes_take(struct extremes *e, const struct extremes *from,
+				size_t group);
 /* The key (text/scalar.h); empty if the group has none. */
 struct slice extremes_of(const struct extremes *e, size_t group);
 void extremes_release(struct extremes *e);

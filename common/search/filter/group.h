@@ -8,6 +8,6 @@
 
 /* Answers search_query.count_by, sum and summaries. The selection must hold
  * only results. KV_ETOOBIG, KV_EDATA, or the errors of select_documents(). */
-MUST_CHECK int group_selected(const struct scope *s, struct answer *a);
+[[nodiscard]] int group_selected(const struct scope *s, struct answer *a);
 
 #endif

@@ -29,8 +29,8 @@ void group_keys_release(struct group_keys *k);
  * members, these are all combinations of their values, and one that is missing
  * or null is empty. KV_EDATA: a value is no date. KV_ETOOBIG: it has too many.
  */
-MUST_CHECK int group_keys_visit(struct group_keys *k, uint64_t hit,
-				member_key_fn *fn, void *arg);
+[[nodiscard]] int group_keys_visit(struct group_keys *k, uint64_t hit,
+				   member_key_fn *fn, void *arg);
 
 /* Takes the first member's key from that of a group. It may be in k->room. */
 struct slice group_keys_take(struct group_keys *k, struct slice *key);

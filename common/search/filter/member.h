@@ -42,12 +42,12 @@ static inline struct slice member_last_name(struct where_word path)
 /* As member_path(), but the quotes around names are part of those names if a
  * value that the query may see has such a member. Errors as scan_documents().
  */
-MUST_CHECK int member_resolve(const struct scope *s, struct where_word path,
-			      uint64_t *hash);
+[[nodiscard]] int member_resolve(const struct scope *s, struct where_word path,
+				 uint64_t *hash);
 /* The same for search_query.field, whose unquoted form goes to an empty `room`.
  */
-MUST_CHECK int member_resolve_field(const struct scope *s, struct slice *field,
-				    struct buf *room);
+[[nodiscard]] int member_resolve_field(const struct scope *s,
+				       struct slice *field, struct buf *room);
 
 /* How to get rid of a value that cannot be compared or added. */
 #define MEMBER_REMEDY                                                        \
@@ -69,8 +69,8 @@ static inline bool key_span_is_point(struct key_span span)
 }
 
 /* These return 1 if a value that the query may see has that, 0 or an error. */
-MUST_CHECK int member_is_seen(const struct scope *s, uint64_t path);
-MUST_CHECK int member_has_scalar(const struct scope *s, uint64_t path);
+[[nodiscard]] int member_is_seen(const struct scope *s, uint64_t path);
+[[nodiscard]] int member_has_scalar(const struct scope *s, uint64_t path);
 
 /* How a value is written. Its key does not tell "3.5" from 3.5. */
 enum member_form {
@@ -88,16 +88,17 @@ static inline bool member_has_form(enum member_form form, struct slice key,
 }
 
 /* These need an index. The first reads the documents in the span. */
-MUST_CHECK int member_sees_form(const struct scope *s, uint64_t path,
-				struct key_span span, enum member_form form);
-MUST_CHECK int member_sees_span(const struct scope *s, uint64_t path,
-				struct key_span span);
-MUST_CHECK int member_sees_field(const struct scope *s, struct slice field);
+[[nodiscard]] int member_sees_form(const struct scope *s, uint64_t path,
+				   struct key_span span, enum member_form form);
+[[nodiscard]] int member_sees_span(const struct scope *s, uint64_t path,
+				   struct key_span span);
+[[nodiscard]] int member_sees_field(const struct scope *s, struct slice field);
 
 /* Visits the documents of an index that the query may see, selected or not,
  * until a result is not 0. */
-MUST_CHECK int member_visit_all(const struct scope *s,
-				int (*fn)(void *arg, uint64_t hit), void *arg);
+[[nodiscard]] int member_visit_all(const struct scope *s,
+				   int (*fn)(void *arg, uint64_t hit),
+				   void *arg);
 
 /* What reading so many documents of a part costs, in the terms of
  * value_range.bytes. */
@@ -109,21 +110,22 @@ typedef int member_key_fn(void *arg, struct slice key);
 
 /* Visits the scalars of a live document. `room` is reused between calls.
  * KV_EDAMAGED, KV_ENOMEM, or the error of scope_check(). */
-MUST_CHECK int member_read(const struct scope *s, uint64_t hit, uint64_t path,
-			   struct buf *room, member_key_fn *fn, void *arg);
+[[nodiscard]] int member_read(const struct scope *s, uint64_t hit,
+			      uint64_t path, struct buf *room,
+			      member_key_fn *fn, void *arg);
 
 /* The two steps of member_read(). The first opens the document in s->json. One
  * that is not JSON has no members. */
-MUST_CHECK int member_json(const struct scope *s, uint64_t hit);
-MUST_CHECK int member_visit(struct json_values *v, uint64_t path,
-			    struct buf *room, member_key_fn *fn, void *arg);
+[[nodiscard]] int member_json(const struct scope *s, uint64_t hit);
+[[nodiscard]] int member_visit(struct json_values *v, uint64_t path,
+			       struct buf *room, member_key_fn *fn, void *arg);
 
 /* The key is that of the term, so a long one is cut. */
 typedef int member_term_fn(void *arg, struct slice key, struct term term);
 
 /* Visits the terms of a range from values_open_all(), in either direction. */
-MUST_CHECK int member_walk(const struct scope *s, struct value_range *all,
-			   uint64_t path, bool descending, member_term_fn *fn,
-			   void *arg);
+[[nodiscard]] int member_walk(const struct scope *s, struct value_range *all,
+			      uint64_t path, bool descending,
+			      member_term_fn *fn, void *arg);
 
 #endif

@@ -42,8 +42,8 @@ bool mixture_is_pure(const struct scope *s, uint64_t path);
  * compared as text instead. KV_EDATA: there is no such order. */
 #define MIXTURE_AS_TEXT 1
 enum mixture_use { MIXTURE_OF_SORT, MIXTURE_OF_EXTREMES };
-MUST_CHECK int mixture_judge(const struct value_mixture *c,
-			     const struct scope *s, struct where_word name,
-			     enum mixture_use use);
+[[nodiscard]] int mixture_judge(const struct value_mixture *c,
+				const struct scope *s, struct where_word name,
+				enum mixture_use use);
 
 #endif

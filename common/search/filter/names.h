@@ -11,12 +11,12 @@
 
 /* For a member that no value has: KV_EDATA if it looks like a typo of another,
  * unless it is quoted. */
-MUST_CHECK int names_check(const struct scope *s, struct where_word name);
+[[nodiscard]] int names_check(const struct scope *s, struct where_word name);
 /* KV_EDATA in any case, with a similar name if there is one. */
-MUST_CHECK int names_refuse(const struct scope *s, struct where_word name);
+[[nodiscard]] int names_refuse(const struct scope *s, struct where_word name);
 
 /* For a member at which no match has a scalar: KV_EDATA if no value has. */
-MUST_CHECK int names_require(const struct scope *s, struct where_word name,
-			     uint64_t path);
+[[nodiscard]] int names_require(const struct scope *s, struct where_word name,
+				uint64_t path);
 
 #endif

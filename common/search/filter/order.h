@@ -9,6 +9,6 @@
 /* Fills the top in its final order, with scores of 0. It uses up the selection,
  * which must hold only results. KV_EDATA: there is no meaningful order. Other
  * errors are those of select_documents(). */
-MUST_CHECK int order_selected(struct top *top);
+[[nodiscard]] int order_selected(struct top *top);
 
 #endif

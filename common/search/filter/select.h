@@ -9,7 +9,7 @@
 /* Sets s->selected, where some may be dead. KV_ENOMEM, the error of
  * scope_check(), KV_EDATA: a condition cannot be decided, or KV_EDAMAGED: a
  * value that had to be read is. Release it in any case. */
-MUST_CHECK int select_documents(struct scope *s);
+[[nodiscard]] int select_documents(struct scope *s);
 void select_release(struct scope *s);
 
 /* Removes those that may not be results (struct filter). */
@@ -18,8 +18,8 @@ uint64_t select_count(const struct scope *s);
 
 /* Instead of a selection, where s->scan is set: counts the results, and visits
  * each unless `ops` is NULL. KV_EDATA, or the errors of scan_documents(). */
-MUST_CHECK int select_scan(const struct scope *s, const struct lane_ops *ops,
-			   void *state);
+[[nodiscard]] int select_scan(const struct scope *s, const struct lane_ops *ops,
+			      void *state);
 
 /* The same test for values that come from elsewhere. */
 struct row_filter;
@@ -28,7 +28,8 @@ struct row_filter;
 struct row_filter *row_filter_new(const struct search_query *q);
 void row_filter_free(struct row_filter *f);
 /* 1 if the string is a result, 0, or an error. */
-MUST_CHECK int row_filter_test(struct row_filter *f, const struct item *item);
+[[nodiscard]] int row_filter_test(struct row_filter *f,
+				  const struct item *item);
 /* Whether further values can no longer show a condition to be a mistake. */
 bool row_filter_is_settled(const struct row_filter *f);
 

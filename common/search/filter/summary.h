@@ -18,32 +18,33 @@ struct summaries {
 };
 
 /* Release them in any case. A fork has the same members, and no groups. */
-MUST_CHECK int summaries_init(struct summaries *x, const struct scope *s,
-			      const struct where_list *items);
-MUST_CHECK int summaries_fork(struct summaries *x, const struct summaries *from,
-			      const struct scope *s);
+[[nodiscard]] int summaries_init(struct summaries *x, const struct scope *s,
+				 const struct where_list *items);
+[[nodiscard]] int summaries_fork(struct summaries *x,
+				 const struct summaries *from,
+				 const struct scope *s);
 void summaries_release(struct summaries *x);
 void summaries_clear(struct summaries *x);
 
 /* Makes the document in scope.json the current one. */
-MUST_CHECK int summaries_read(struct summaries *x, uint64_t hit);
+[[nodiscard]] int summaries_read(struct summaries *x, uint64_t hit);
 /* Makes a group of a fork the current document. */
-MUST_CHECK int summaries_take(struct summaries *x, struct summaries *from,
-			      size_t group);
-MUST_CHECK int summaries_add(struct summaries *x, size_t group);
+[[nodiscard]] int summaries_take(struct summaries *x, struct summaries *from,
+				 size_t group);
+[[nodiscard]] int summaries_add(struct summaries *x, size_t group);
 /* Adds what a fork has seen, apart from its groups. */
 void summaries_join(struct summaries *x, const struct summaries *from);
 
 /* After a pass. SUMMARIES_AGAIN: a member has to be compared as text, and the
  * pass repeated. KV_EDATA: its values have no order. */
 #define SUMMARIES_AGAIN 1
-MUST_CHECK int summaries_judge(struct summaries *x);
+[[nodiscard]] int summaries_judge(struct summaries *x);
 /* For a query that has matches. KV_EDATA: no value has one of the members. */
-MUST_CHECK int summaries_require(const struct summaries *x);
+[[nodiscard]] int summaries_require(const struct summaries *x);
 
 /* Appends a cell for each. `room` is reused between calls. */
-MUST_CHECK int summaries_write(struct summaries *x, size_t group,
-			       struct buf *row, struct buf *room);
+[[nodiscard]] int summaries_write(struct summaries *x, size_t group,
+				  struct buf *row, struct buf *room);
 
 /* Appends the cell of a key (text/scalar.h), which may be empty. */
 void cell_of_key(struct buf *row, struct slice key, struct buf *room);

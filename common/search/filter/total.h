@@ -29,17 +29,17 @@ struct totalling {
 
 /* Makes it the current document. KV_EDATA: it has text for a number.
  * KV_ETOOBIG, KV_ENOMEM. */
-MUST_CHECK int total_read(struct totalling *t, uint64_t hit,
-			  struct json_values *v);
+[[nodiscard]] int total_read(struct totalling *t, uint64_t hit,
+			     struct json_values *v);
 /* Adds that document to a group. KV_ENOMEM. */
-MUST_CHECK int total_add(struct totalling *t, size_t group);
+[[nodiscard]] int total_add(struct totalling *t, size_t group);
 /* Makes a group of another totalling the current document. KV_ENOMEM. */
-MUST_CHECK int total_take(struct totalling *t, struct totalling *from,
-			  size_t group);
+[[nodiscard]] int total_take(struct totalling *t, struct totalling *from,
+			     size_t group);
 /* Appends the sum of a group as JSON, or its average to 15 significant digits,
  * which is nothing if it has no numbers. *counts gets the counts. KV_ENOMEM. */
-MUST_CHECK int total_write(struct totalling *t, size_t group, bool averages,
-			   struct buf *out, struct exact_sum *counts);
+[[nodiscard]] int total_write(struct totalling *t, size_t group, bool averages,
+			      struct buf *out, struct exact_sum *counts);
 void total_release(struct totalling *t);
 
 #endif

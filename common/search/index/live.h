@@ -45,8 +45,9 @@ struct live {
 };
 
 /* `known` may be NULL. False: the chunk is damaged. */
-MUST_CHECK bool live_open(struct live *l, struct part *p, uint32_t chunk,
-			  const struct log_view *v, const struct alive *known);
+[[nodiscard]] bool live_open(struct live *l, struct part *p, uint32_t chunk,
+			     const struct log_view *v,
+			     const struct alive *known);
 void live_step(struct live *l, uint32_t doc);
 
 static inline const struct view_segment *live_segment(struct live *l,

@@ -151,7 +151,7 @@ int output_finish(struct output *o, struct slice directory,
 void output_release(struct output *o)
 {
 	if (o->file != NULL)
-		(void)!fs_unlink(o->home->fs, o->path);
+		(void)fs_unlink(o->home->fs, o->path);
 	file_close(o->file);
 	free(o->path);
 	buf_release(&o->bytes);

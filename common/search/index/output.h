@@ -22,9 +22,9 @@ struct output {
 
 /* Takes a number from *ids. KV_EFULL: `size` bytes would leave the store too
  * little disk space; or the error of creating a file. */
-MUST_CHECK int output_to_file(struct output *o,
-			      const struct secondary_home *home,
-			      _Atomic uint64_t *ids, uint64_t size);
+[[nodiscard]] int output_to_file(struct output *o,
+				 const struct secondary_home *home,
+				 _Atomic uint64_t *ids, uint64_t size);
 
 static inline uint64_t output_offset(const struct output *o)
 {
@@ -32,11 +32,12 @@ static inline uint64_t output_offset(const struct output *o)
 }
 
 /* Writes to the file if enough has been appended. */
-MUST_CHECK int output_drain(struct output *o);
+[[nodiscard]] int output_drain(struct output *o);
 
 /* Adds the checksums, the directory and the trailer. */
-MUST_CHECK int output_finish(struct output *o, struct slice directory,
-			     struct memory_budget *budget, struct part **out);
+[[nodiscard]] int output_finish(struct output *o, struct slice directory,
+				struct memory_budget *budget,
+				struct part **out);
 
 /* Deletes a file that was not finished. */
 void output_release(struct output *o);

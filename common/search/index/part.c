@@ -256,7 +256,7 @@ void part_unlink(const struct secondary_home *home, uint64_t id)
 	char *path = home->writable ? part_path(home, id, "") : NULL;
 
 	if (path != NULL)
-		(void)!fs_unlink(home->fs, path);
+		(void)fs_unlink(home->fs, path);
 	free(path);
 }
 

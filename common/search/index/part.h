@@ -130,11 +130,12 @@ struct part {
 };
 
 /* Takes over allocated bytes, also when it fails. KV_ENOMEM, KV_EDAMAGED. */
-MUST_CHECK int part_of_memory(struct part **out, char *bytes, size_t size,
-			      struct memory_budget *budget);
+[[nodiscard]] int part_of_memory(struct part **out, char *bytes, size_t size,
+				 struct memory_budget *budget);
 /* Takes over the file, also when it fails. KV_EDAMAGED: it is not a part of
  * this version; KV_EIO, KV_ENOMEM. All extents are void at first. */
-MUST_CHECK int part_of_file(struct part **out, struct file *file, uint64_t id);
+[[nodiscard]] int part_of_file(struct part **out, struct file *file,
+			       uint64_t id);
 /* Unmapping a deleted file is slow. NULL is allowed. */
 void part_free(struct part *p);
 
@@ -149,7 +150,7 @@ uint64_t part_directory_checksum(const char *bytes, size_t size, uint64_t id);
 
 /* Marks the part as damaged, and returns false. */
 bool part_fail(struct part *p);
-MUST_CHECK bool part_check(struct part *p, uint64_t at, uint64_t size);
+[[nodiscard]] bool part_check(struct part *p, uint64_t at, uint64_t size);
 
 static inline bool part_is_damaged(const struct part *p)
 {
@@ -243,7 +244,8 @@ static inline void columns_locate(struct columns *c, struct part *p,
 }
 
 /* Also verifies `lengths`. False: it is damaged. */
-MUST_CHECK bool columns_open(struct columns *c, struct part *p, uint32_t chunk);
+[[nodiscard]] bool columns_open(struct columns *c, struct part *p,
+				uint32_t chunk);
 
 static inline uint32_t columns_at(const struct columns *c, uint32_t doc)
 {
@@ -283,8 +285,8 @@ void columns_verify_keys(struct columns *c, uint32_t chunk);
 /* The whole column, for get_float(); NULL: it is damaged. */
 const char *columns_scales(const struct columns *c);
 /* False: it is damaged. */
-MUST_CHECK bool columns_doc(const struct columns *c, uint32_t doc,
-			    struct doc *out);
+[[nodiscard]] bool columns_doc(const struct columns *c, uint32_t doc,
+			       struct doc *out);
 
 /* Verified; empty if there is none, or it is damaged. It is 8-byte aligned. */
 struct slice part_attachment(struct part *p, uint32_t chunk,

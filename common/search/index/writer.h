@@ -96,7 +96,7 @@ void writer_occurrences(struct writer *w, uint32_t chunk, const uint32_t *list,
 			uint32_t n);
 void writer_term(struct writer *w, struct slice text);
 
-MUST_CHECK int writer_finish(struct writer *w, uint64_t order,
-			     struct part **out);
+[[nodiscard]] int writer_finish(struct writer *w, uint64_t order,
+				struct part **out);
 
 #endif

@@ -16,12 +16,12 @@ struct answer {
 
 /* Sorts the top, and takes it from the query's offset on. Snippets mark the
  * words of `shown`. KV_ENOMEM, KV_ETOOBIG, or the error of scope_check(). */
-MUST_CHECK int answer_best(struct answer *a, struct top *top,
-			   const struct expr *shown);
-MUST_CHECK int answer_every(struct answer *a, struct every *every);
+[[nodiscard]] int answer_best(struct answer *a, struct top *top,
+			      const struct expr *shown);
+[[nodiscard]] int answer_every(struct answer *a, struct every *every);
 /* Makes space for n hits, which the caller fills. KV_ENOMEM. */
-MUST_CHECK int answer_reserve(struct answer *a, const struct scope *s,
-			      size_t n);
+[[nodiscard]] int answer_reserve(struct answer *a, const struct scope *s,
+				 size_t n);
 void answer_release(struct answer *a);
 
 #endif

@@ -52,11 +52,11 @@ struct bag {
 
 /* Adds the words that begin in the first `bytes` of a value. KV_ENOMEM, or the
  * error of scope_check(). */
-MUST_CHECK int bag_read(struct bag *b, struct slice value, size_t bytes);
+[[nodiscard]] int bag_read(struct bag *b, struct slice value, size_t bytes);
 /* Counts one occurrence. *out is valid until the next one, and NULL if the bag
  * is full. KV_ENOMEM. */
-MUST_CHECK int bag_add(struct bag *b, const struct spelling *word,
-		       struct bag_word **out);
+[[nodiscard]] int bag_add(struct bag *b, const struct spelling *word,
+			  struct bag_word **out);
 uint32_t bag_count(const struct bag *b, const struct spelling *word);
 /* Fills `best` with the `max` words of highest weight, in that order; of equal
  * ones the first. Returns their number. Words of weight 0 are left out. */

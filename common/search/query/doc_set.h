@@ -54,8 +54,9 @@ uint64_t doc_set_count(const struct doc_set *set);
 typedef int doc_fn(void *arg, uint32_t doc);
 
 /* In their order: all documents, or those that have the term. */
-MUST_CHECK int doc_set_visit(const struct doc_set *set, doc_fn *fn, void *arg);
-MUST_CHECK int doc_set_visit_term(const struct doc_set *set, struct term term,
-				  doc_fn *fn, void *arg);
+[[nodiscard]] int doc_set_visit(const struct doc_set *set, doc_fn *fn,
+				void *arg);
+[[nodiscard]] int doc_set_visit_term(const struct doc_set *set,
+				     struct term term, doc_fn *fn, void *arg);
 
 #endif

@@ -30,7 +30,7 @@ struct every {
 };
 
 /* KV_ENOMEM. Release it in any case. */
-MUST_CHECK int every_init(struct every *x, const struct scope *scope);
+[[nodiscard]] int every_init(struct every *x, const struct scope *scope);
 void every_release(struct every *x);
 
 /* The group of all hits with that score. */
@@ -38,9 +38,10 @@ uint32_t every_group(struct every *x, double score);
 
 /* Hits are added between these two, in their order. KV_ENOMEM; KV_ETOOBIG: the
  * keys exceed the reply limit. */
-MUST_CHECK int every_begin_chunk(struct every *x, uint32_t most);
-MUST_CHECK int every_end_chunk(struct every *x, unsigned part, uint32_t chunk,
-			       const struct columns *columns);
+[[nodiscard]] int every_begin_chunk(struct every *x, uint32_t most);
+[[nodiscard]] int every_end_chunk(struct every *x, unsigned part,
+				  uint32_t chunk,
+				  const struct columns *columns);
 
 static inline void every_add(struct every *x, uint32_t doc, uint32_t group)
 {
@@ -49,6 +50,6 @@ static inline void every_add(struct every *x, uint32_t doc, uint32_t group)
 }
 
 /* Fills x->n hits. KV_ENOMEM. */
-MUST_CHECK int every_sort(struct every *x, struct search_hit *hits);
+[[nodiscard]] int every_sort(struct every *x, struct search_hit *hits);
 
 #endif

@@ -14,8 +14,8 @@ enum expansion {
 };
 
 /* Appends a struct term for each. KV_ENOMEM, or the error of scope_check(). */
-MUST_CHECK int expand_word(const struct scope *s, struct part *p,
-			   struct slice word, enum expansion how,
-			   struct buf *terms);
+[[nodiscard]] int expand_word(const struct scope *s, struct part *p,
+			      struct slice word, enum expansion how,
+			      struct buf *terms);
 
 #endif

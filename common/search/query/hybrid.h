@@ -18,7 +18,7 @@
 
 /* `e` was parsed with `any`; *total is the number of documents that match it.
  * KV_ENOMEM, KV_ETOOBIG, or the error of scope_check(). */
-MUST_CHECK int hybrid_search(const struct scope *s, const struct expr *e,
-			     struct top *top, uint64_t *total);
+[[nodiscard]] int hybrid_search(const struct scope *s, const struct expr *e,
+				struct top *top, uint64_t *total);
 
 #endif

@@ -19,7 +19,7 @@ struct lane_ops {
 };
 
 /* As scan_documents() with ops->visit, and with the same result. */
-MUST_CHECK int lanes_scan(const struct scope *s, const struct lane_ops *ops,
-			  void *state);
+[[nodiscard]] int lanes_scan(const struct scope *s, const struct lane_ops *ops,
+			     void *state);
 
 #endif

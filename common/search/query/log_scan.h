@@ -49,11 +49,11 @@ bool scan_is_document(const struct log_scan *scan);
 /* Calls `fn` for each item that the query may see, or only for `hits`
  * unless that is NULL. Returns its first result other than 0, KV_ENOMEM, or the
  * error of scope_cannot_read() or scope_check(). */
-MUST_CHECK int scan_documents(const struct scope *s, const struct buf *hits,
-			      int (*fn)(void *arg), void *arg);
+[[nodiscard]] int scan_documents(const struct scope *s, const struct buf *hits,
+				 int (*fn)(void *arg), void *arg);
 
 /* The same for one range, as part of a pass. */
-MUST_CHECK int scan_range(const struct scope *s, struct scan_range range,
-			  int (*fn)(void *arg), void *arg);
+[[nodiscard]] int scan_range(const struct scope *s, struct scan_range range,
+			     int (*fn)(void *arg), void *arg);
 
 #endif

@@ -22,9 +22,9 @@ struct phrase {
 };
 
 /* KV_ENOMEM, or the error of scope_check(). Release it in any case. */
-MUST_CHECK int phrase_find(struct phrase *ph, const struct scope *s,
-			   struct part *p, const struct expr *e,
-			   const struct expr_node *node);
+[[nodiscard]] int phrase_find(struct phrase *ph, const struct scope *s,
+			      struct part *p, const struct expr *e,
+			      const struct expr_node *node);
 /* It is no longer known. */
 void phrase_release(struct phrase *ph);
 

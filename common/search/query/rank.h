@@ -17,9 +17,9 @@
 /* Adds the documents that match to `top` or else to `every`, and counts them.
  * Without either, it leaves only those in the scope's selection. KV_ENOMEM,
  * KV_ETOOBIG, or the error of scope_check(). */
-MUST_CHECK int rank_words(const struct scope *s, const struct expr *e,
-			  struct top *top, struct every *every,
-			  uint64_t *total);
+[[nodiscard]] int rank_words(const struct scope *s, const struct expr *e,
+			     struct top *top, struct every *every,
+			     uint64_t *total);
 
 /* Of a term that so many documents have: Lucene's form, which is never 0. */
 double rank_idf(const struct scope *s, uint64_t having);
@@ -57,7 +57,7 @@ static inline double ranking_norm(const struct ranking *r, uint32_t doc)
 /* Whether the query is one phrase, or needs all of a few. */
 bool rank_is_all(const struct expr *e);
 /* Rank the current chunk, for such a query and for any. */
-MUST_CHECK int rank_all(struct ranking *r);
-MUST_CHECK int rank_tree(struct ranking *r);
+[[nodiscard]] int rank_all(struct ranking *r);
+[[nodiscard]] int rank_tree(struct ranking *r);
 
 #endif

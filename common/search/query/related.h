@@ -29,7 +29,7 @@ struct related {
  *
  * Returns 0, or the error of scope_check().
  */
-MUST_CHECK int related_find(struct related *out, const struct scope *s,
-			    struct slice word);
+[[nodiscard]] int related_find(struct related *out, const struct scope *s,
+			       struct slice word);
 
 #endif

@@ -63,7 +63,7 @@ static inline bool query_has_key(const struct search_query *q, struct slice key)
 
 /* The answer depends on a value that is damaged: KV_EDAMAGED, or 0 if the query
  * skips those. The key is empty if it is not known. */
-MUST_CHECK int scope_cannot_read(const struct scope *s, struct slice key);
+[[nodiscard]] int scope_cannot_read(const struct scope *s, struct slice key);
 
 /* Whether no document of the chunk is selected. */
 static inline bool scope_skips(const struct scope *s, unsigned part,
@@ -119,11 +119,11 @@ const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
 				     uint64_t *offset);
 struct slice hit_key(const struct scope *s, uint64_t hit);
 /* Errors as view_value(). */
-MUST_CHECK int hit_item(const struct scope *s, uint64_t hit,
-			struct stored_item *item);
+[[nodiscard]] int hit_item(const struct scope *s, uint64_t hit,
+			   struct stored_item *item);
 /* The same if its place and key are known. */
-MUST_CHECK int place_item(const struct view_segment *vs, uint64_t offset,
-			  struct slice key, struct stored_item *item);
+[[nodiscard]] int place_item(const struct view_segment *vs, uint64_t offset,
+			     struct slice key, struct stored_item *item);
 /* Its place and key will be needed soon. */
 void hit_prefetch(const struct scope *s, uint64_t hit);
 /* Sorted results lie all over the log, so each would wait for memory. */

@@ -19,7 +19,7 @@
 
 /* Adds the documents with a score above 0, except for the hit `except`.
  * KV_ENOMEM, KV_ETOOBIG, or the error of scope_check(). */
-MUST_CHECK int similar_search(const struct scope *s, struct slice text,
-			      uint64_t except, struct top *top);
+[[nodiscard]] int similar_search(const struct scope *s, struct slice text,
+				 uint64_t except, struct top *top);
 
 #endif

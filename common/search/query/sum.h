@@ -30,8 +30,8 @@ struct twin {
  * sum_cosine() wants weights of Euclidean length 1. A twin scores 1, and the
  * hit `except` is left out. For sum_bm25(), the weights include the idf.
  */
-MUST_CHECK int sum_cosine(struct weighted *q, struct twin twin, uint64_t except,
-			  struct top *top);
-MUST_CHECK int sum_bm25(struct weighted *q, struct top *top);
+[[nodiscard]] int sum_cosine(struct weighted *q, struct twin twin,
+			     uint64_t except, struct top *top);
+[[nodiscard]] int sum_bm25(struct weighted *q, struct top *top);
 
 #endif

@@ -40,12 +40,12 @@ static inline struct phrase *weighted_phrase(const struct weighted *q,
  * The calls that can fail return KV_ENOMEM, or the error of scope_check(). They
  * invalidate pointers to terms. A new term has weight 0.
  */
-MUST_CHECK int weighted_add_word(struct weighted *q,
-				 const struct spelling *word,
-				 struct weighted_term **out);
-MUST_CHECK int weighted_add_phrase(struct weighted *q, const struct expr *e,
-				   const struct expr_node *node,
-				   struct weighted_term **out);
+[[nodiscard]] int weighted_add_word(struct weighted *q,
+				    const struct spelling *word,
+				    struct weighted_term **out);
+[[nodiscard]] int weighted_add_phrase(struct weighted *q, const struct expr *e,
+				      const struct expr_node *node,
+				      struct weighted_term **out);
 /* NULL: the query does not have it. */
 struct weighted_term *weighted_find(const struct weighted *q,
 				    const struct spelling *word);
@@ -56,7 +56,7 @@ void weighted_sort(struct weighted *q);
  * weight 0. The 32 heaviest always stay. */
 void weighted_trim(struct weighted *q);
 /* Adds the relatives (related.h) of the first 32 terms at a lower weight. */
-MUST_CHECK int weighted_add_related(struct weighted *q);
+[[nodiscard]] int weighted_add_related(struct weighted *q);
 
 void weighted_release(struct weighted *q);
 

@@ -19,8 +19,8 @@
 #include "search/index/writer.h"
 
 /* Appends the attachment; nothing if no document has a vector. KV_ENOMEM. */
-MUST_CHECK int codes_write(const struct attached_doc *docs, uint32_t n,
-			   struct buf *out);
+[[nodiscard]] int codes_write(const struct attached_doc *docs, uint32_t n,
+			      struct buf *out);
 
 struct code_group {
 	unsigned dims;

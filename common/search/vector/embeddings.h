@@ -29,8 +29,8 @@ int embeddings_attach(const struct part_setup *setup,
 
 /* Adds the documents whose cosine with the text is above 0, but for `except`.
  */
-MUST_CHECK int embeddings_search(const struct scope *s,
-				 const struct embedder *x, struct slice text,
-				 uint64_t except, struct top *top);
+[[nodiscard]] int embeddings_search(const struct scope *s,
+				    const struct embedder *x, struct slice text,
+				    uint64_t except, struct top *top);
 
 #endif

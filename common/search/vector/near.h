@@ -13,7 +13,7 @@
 /* Adds the nearest documents but for `except`, skipping damaged ones. KV_EDATA:
  * the live vectors have another dimension; KV_ENOMEM, KV_ETOOBIG, or the error
  * of scope_check(). */
-MUST_CHECK int near_search(const struct scope *s, struct slice vector,
-			   uint64_t except, struct top *top);
+[[nodiscard]] int near_search(const struct scope *s, struct slice vector,
+			      uint64_t except, struct top *top);
 
 #endif

@@ -83,7 +83,8 @@ uint32_t dictionary_id(struct slice bytes);
 
 /* Does nothing if the set has it. KV_EDAMAGED: the bytes are no dictionary, or
  * memory is short. KV_ENOMEM, also if the set is full; KV_EUNAVAILABLE. */
-MUST_CHECK int dictionaries_add(struct dictionaries *set, struct slice bytes);
+[[nodiscard]] int dictionaries_add(struct dictionaries *set,
+				   struct slice bytes);
 
 /* Removes those whose slots are not in `keep`. */
 void dictionaries_keep(struct dictionaries *set, uint64_t keep);

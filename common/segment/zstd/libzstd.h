@@ -35,6 +35,6 @@ struct zstd {
 extern struct zstd zstd; /* after zstd_load() */
 
 /* 0 or KV_EUNAVAILABLE. Any thread. */
-MUST_CHECK int zstd_load(void);
+[[nodiscard]] int zstd_load(void);
 
 #endif

@@ -15,23 +15,24 @@ static inline bool store_find(const struct store *s, struct slice key,
 
 /* The live item of a system key; KV_ENOTFOUND (without a text)
  * if there is none or it has expired; KV_EDAMAGED. *seq as in store_item(). */
-MUST_CHECK int store_find_system(struct store *s, struct slice key, location *l,
-				 struct stored_item *item, uint64_t *seq);
+[[nodiscard]] int store_find_system(struct store *s, struct slice key,
+				    location *l, struct stored_item *item,
+				    uint64_t *seq);
 /* The same for a client's key, whether it has expired or not. */
-MUST_CHECK int store_look_up(struct store *s, struct slice key, location *l,
-			     struct stored_item *item, uint64_t *seq);
+[[nodiscard]] int store_look_up(struct store *s, struct slice key, location *l,
+				struct stored_item *item, uint64_t *seq);
 
 /* chunked.c: the value that a chunked string had with that head, which has been
  * applied. KV_ENOTFOUND: later writes have made it unknown. KV_EDAMAGED. */
-MUST_CHECK int store_chunked_value(struct store *s, struct slice head,
-				   struct buf *out);
+[[nodiscard]] int store_chunked_value(struct store *s, struct slice head,
+				      struct buf *out);
 
 /* hint.c: store_hint() into `h`; and where the key was then and therefore still
  * is, if it is one of those. */
 void hints_fill(struct hints *h, const struct store *s,
 		const struct slice *keys, size_t n, bool values);
-MUST_CHECK bool hints_find(struct hints *h, const struct store *s,
-			   struct slice key, location *l);
+[[nodiscard]] bool hints_find(struct hints *h, const struct store *s,
+			      struct slice key, location *l);
 
 static inline bool store_find_hinted(struct store *s, struct slice key,
 				     location *l)
@@ -47,8 +48,9 @@ void store_hint_ahead(const struct view_walk *w);
 /* live/secondary.c: the attached index, or NULL; a search of it in place, whose
  * results last until store_forget_search(). */
 struct secondary *store_secondary(const struct store *s);
-MUST_CHECK int store_search(struct store *s, const struct search_query *query,
-			    struct search_result *result);
+[[nodiscard]] int store_search(struct store *s,
+			       const struct search_query *query,
+			       struct search_result *result);
 void store_forget_search(struct store *s);
 /* Where the searches of requests wait for a thread; NULL: they run in place. */
 void store_set_searches(struct store *s, struct search_queue *q);

@@ -25,13 +25,13 @@ struct vector_use {
 };
 
 /* Adds the vectors of the changes. KV_EDATA: their dimensions differ. */
-MUST_CHECK int vector_use_add(struct vector_use *use,
-			      const struct change *changes, size_t n);
+[[nodiscard]] int vector_use_add(struct vector_use *use,
+				 const struct change *changes, size_t n);
 
 /* Whether a write may store such vectors. `replaced` is the range that it
  * deletes first, or NULL. KV_EDATA, KV_EDAMAGED. */
-MUST_CHECK int dimension_check(struct store *s, const struct range *replaced,
-			       struct vector_use use);
+[[nodiscard]] int dimension_check(struct store *s, const struct range *replaced,
+				  struct vector_use use);
 
 /* The change of the system key that is to be stored with them; false: none. */
 bool dimension_update(struct store *s, struct vector_use use,

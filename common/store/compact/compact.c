@@ -115,7 +115,7 @@ void compact_abandon(struct store *s)
 		struct segment *out = c->out;
 
 		if (out->file != NULL)
-			(void)!fs_unlink(s->fs, c->out_tmp);
+			(void)fs_unlink(s->fs, c->out_tmp);
 		segments_drop(&s->segs, out);
 	}
 	compaction_free(s, c);
@@ -580,7 +580,7 @@ static int release_run(struct store *s, struct compaction *c)
 		struct spare *spare = &c->spares[i];
 
 		if (fs_open(s->fs, spare->path, FS_WRITE, &spare->file) != 0)
-			(void)!fs_unlink(s->fs, spare->path);
+			(void)fs_unlink(s->fs, spare->path);
 	}
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot remove a compacted segment of '%s'",
@@ -628,7 +628,7 @@ static int discard_if_failed(struct store *s, struct compaction *c, int r)
 
 	if (r == 0 || out->file == NULL)
 		return r;
-	(void)!fs_unlink(s->fs, c->out_tmp);
+	(void)fs_unlink(s->fs, c->out_tmp);
 	if (out->base == NULL) {
 		file_close(out->file);
 		out->file = NULL;

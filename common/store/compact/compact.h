@@ -10,7 +10,7 @@
  * _run does it, on any thread; _end (after a _run that succeeded) brings the
  * outcome into the store. */
 bool compact_begin(struct store *s);
-MUST_CHECK int compact_run(struct store *s);
+[[nodiscard]] int compact_run(struct store *s);
 void compact_end(struct store *s);
 void compact_abandon(struct store *s); /* gives up what is not yet in use */
 /* victims.c: what is worth compacting; how many of at most max. */
@@ -28,7 +28,7 @@ uint64_t compact_backlog(const struct store *s);
 
 /* survey.c, for a store opened on demand: lets background work compact, if that
  * is due, until survey_end(). No request may come in between. */
-MUST_CHECK int survey_begin(struct store *s);
+[[nodiscard]] int survey_begin(struct store *s);
 void survey_end(struct store *s);
 /* When a writer closes: arranges surveys for the times when keys expire. */
 void survey_schedule(struct store *s);

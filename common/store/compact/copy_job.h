@@ -16,7 +16,7 @@ struct copy_job;
 /* NULL: none is due. */
 struct copy_job *copy_job_begin(struct store *s, uint64_t now_ms);
 /* Any thread. A full disk is no error: the job is repeated. */
-MUST_CHECK int copy_job_run(struct copy_job *job);
+[[nodiscard]] int copy_job_run(struct copy_job *job);
 void copy_job_end(struct store *s, struct copy_job *job);
 
 #endif

@@ -11,10 +11,10 @@
 bool reclaim_is_due(struct store *s, uint64_t now_ms);
 
 /* A bounded step, on the owner's thread. 0 or KV_ENOMEM. */
-MUST_CHECK int reclaim_step(struct store *s);
+[[nodiscard]] int reclaim_step(struct store *s);
 
 /* Settles and frees all ranges at once; they must be committed. For a store
  * without views or subscribers. */
-MUST_CHECK int reclaim_all(struct store *s);
+[[nodiscard]] int reclaim_all(struct store *s);
 
 #endif

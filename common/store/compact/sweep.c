@@ -38,7 +38,7 @@ static void drop_search_files(struct store *s, int64_t bytes)
 		buf_append(&files, name, strlen(name) + 1);
 	}
 	if (bytes <= 0 && !buf_failed(&files))
-		(void)!directory_remove(s, &files);
+		(void)directory_remove(s, &files);
 	buf_release(&files);
 	buf_release(&names);
 }
@@ -77,7 +77,7 @@ void store_keep_up(struct store *s)
 
 	if (task != NULL) {
 		store_task_run(task);
-		(void)!store_task_end(s, task);
+		(void)store_task_end(s, task);
 	}
 	/* A deletion beyond the reserve has begun a segment. More of them would
 	 * use up what compaction has left. */

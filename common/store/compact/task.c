@@ -103,7 +103,7 @@ static int spare_run(struct store_task *task)
 		if (r == 0)
 			r = fs_rename(fs, tmp, spare->path);
 		if (r != 0 && spare->file != NULL) {
-			(void)!fs_unlink(fs, tmp);
+			(void)fs_unlink(fs, tmp);
 			file_close(spare->file);
 			spare->file = NULL;
 		}

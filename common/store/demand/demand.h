@@ -46,32 +46,32 @@ struct demand {
 };
 
 /* Loads what the segments' indexes tell of into an empty key directory. */
-MUST_CHECK int store_build_index(struct store *s);
+[[nodiscard]] int store_build_index(struct store *s);
 /* The same for one entry; `in_order` is for that function. */
-MUST_CHECK int store_learn(struct store *s, struct segment *seg,
-			   const struct index_entry *e, bool in_order);
+[[nodiscard]] int store_learn(struct store *s, struct segment *seg,
+			      const struct index_entry *e, bool in_order);
 
-MUST_CHECK int demand_begin(struct store *s);
+[[nodiscard]] int demand_begin(struct store *s);
 /* Each demand_..._step() does a bounded part of its work: 1 if more is left. */
-MUST_CHECK int demand_all_step(struct store *s);
-MUST_CHECK int demand_all(struct store *s);
+[[nodiscard]] int demand_all_step(struct store *s);
+[[nodiscard]] int demand_all(struct store *s);
 /* Whether a server needs all keys, to compact or to repair. */
 bool demand_needs_all(const struct store *s);
 void demand_end(struct store *s);
 
 /* expiry_floor.c: replaces the floor by tombstones, syncing in place. */
-MUST_CHECK int expiry_floor_apply(struct store *s);
+[[nodiscard]] int expiry_floor_apply(struct store *s);
 
 /* Empties the key directory, and merges the segments as they are now. */
-MUST_CHECK int demand_restart(struct store *s);
+[[nodiscard]] int demand_restart(struct store *s);
 
 /* The same if that is due, before a request that does not scan. */
-MUST_CHECK int demand_prepare(struct store *s);
+[[nodiscard]] int demand_prepare(struct store *s);
 
 /* Moves the merge to the start of the range, in its direction. A forward range
  * begins at `after`, a reverse one before it, unless that is empty. */
-MUST_CHECK int demand_seek(struct store *s, const struct range *range,
-			   struct slice after);
+[[nodiscard]] int demand_seek(struct store *s, const struct range *range,
+			      struct slice after);
 
 /* A program that keeps writing needs compaction, and so all keys. */
 static inline bool demand_has_written_much(const struct store *s)
@@ -81,52 +81,52 @@ static inline bool demand_has_written_much(const struct store *s)
 
 /* demand_keys.c: these load keys, also within a transaction. Any store may be
  * asked. They ignore the range's limit. */
-MUST_CHECK int demand_key(struct store *s, struct slice key);
-MUST_CHECK int demand_range(struct store *s, const struct range *range);
-MUST_CHECK int demand_range_step(struct store *s, const struct range *range);
+[[nodiscard]] int demand_key(struct store *s, struct slice key);
+[[nodiscard]] int demand_range(struct store *s, const struct range *range);
+[[nodiscard]] int demand_range_step(struct store *s, const struct range *range);
 /* The same step. After a 1, the range is loaded up to `next`, which was empty.
  */
-MUST_CHECK int demand_range_until(struct store *s, const struct range *range,
-				  struct buf *next);
+[[nodiscard]] int demand_range_until(struct store *s, const struct range *range,
+				     struct buf *next);
 
 /* Loads them in one pass, and about 1% of the others. */
-MUST_CHECK int demand_listed(struct store *s, const struct change *list,
-			     size_t n);
+[[nodiscard]] int demand_listed(struct store *s, const struct change *list,
+				size_t n);
 /* Loads one live key more than the range's limit. 1: that takes too long. */
-MUST_CHECK int demand_first_keys(struct store *s, const struct range *range);
+[[nodiscard]] int demand_first_keys(struct store *s, const struct range *range);
 /* Loads the keys with a TTL. `next` is the caller's, and empty at first. */
-MUST_CHECK int demand_expiring_step(struct store *s, struct slice prefix,
-				    struct buf *next);
-MUST_CHECK int demand_census_step(struct store *s);
+[[nodiscard]] int demand_expiring_step(struct store *s, struct slice prefix,
+				       struct buf *next);
+[[nodiscard]] int demand_census_step(struct store *s);
 void census_reset(struct census *c);
 
 /* demand_plan.c, in this order: loads what can take long; says whether the keys
  * that the request names are to be looked up; loads the range of a cursor; and
  * loads the keys that a commit replaces. */
-MUST_CHECK int demand_plan_step(struct store *s, const struct request *req);
-MUST_CHECK int demand_plan_keys(struct store *s, const struct request *req,
-				bool *looks_up);
-MUST_CHECK int demand_scanned(struct store *s, const struct range *range,
-			      bool of_system);
-MUST_CHECK int demand_written(struct store *s, const struct write_set *w);
+[[nodiscard]] int demand_plan_step(struct store *s, const struct request *req);
+[[nodiscard]] int demand_plan_keys(struct store *s, const struct request *req,
+				   bool *looks_up);
+[[nodiscard]] int demand_scanned(struct store *s, const struct range *range,
+				 bool of_system);
+[[nodiscard]] int demand_written(struct store *s, const struct write_set *w);
 
 /* demand_scan.c: a cursor over a range that brings nothing in. Prepare
  * it once per request. */
 bool demand_can_scan(const struct store *s, enum op op);
-MUST_CHECK int demand_scan_prepare(struct store *s, bool reads_values);
+[[nodiscard]] int demand_scan_prepare(struct store *s, bool reads_values);
 void demand_scan_seek(struct store *s, struct txn_cursor *c,
 		      const struct range *range, struct slice after);
 void demand_scan_next(struct store *s, struct txn_cursor *c);
 location demand_scan_here(const struct store *s);
 /* What the index has of that item. False: the scan wants more than that. */
 bool demand_scan_key(struct store *s, struct item *item);
-MUST_CHECK int demand_scan_end(struct store *s);
+[[nodiscard]] int demand_scan_end(struct store *s);
 /* store_append() of the tombstones of the range that was scanned last. */
-MUST_CHECK int demand_scan_delete(struct store *s, const struct change *changes,
-				  size_t n);
+[[nodiscard]] int demand_scan_delete(struct store *s,
+				     const struct change *changes, size_t n);
 
 /* Brings in the generation's subkeys, unless it has done so before. */
-MUST_CHECK int demand_generation(struct store *s, uint64_t generation);
+[[nodiscard]] int demand_generation(struct store *s, uint64_t generation);
 
 /* Before that: a read-only store drops the subkeys that it has, if they are
  * many and do not include those of `keep`. No scan of subkeys may be open. */
@@ -134,10 +134,10 @@ void demand_trim_subkeys(struct store *s, uint64_t keep);
 
 /* demand_collect.c: deletes the subkeys of the collections that this process
  * has removed, and syncs. */
-MUST_CHECK int demand_collect(struct store *s);
+[[nodiscard]] int demand_collect(struct store *s);
 
 /* Logs the tombstones of expired keys that need one, and then collects. */
-MUST_CHECK int demand_log_expired(struct store *s);
+[[nodiscard]] int demand_log_expired(struct store *s);
 
 static inline bool demand_has_expired(const struct store *s,
 				      const struct index_entry *e)
@@ -166,6 +166,6 @@ uint64_t demand_garbage(const struct store *s);
  * not expired; otherwise everything counts as live. The key directory is left
  * empty.
  */
-MUST_CHECK int demand_account(struct store *s, bool exact);
+[[nodiscard]] int demand_account(struct store *s, bool exact);
 
 #endif

@@ -259,7 +259,7 @@ static void replace_file(struct store *s)
 
 		file_close(f);
 		if (!ok || fs_rename(s->fs, tmp, path) != 0)
-			(void)!fs_unlink(s->fs, tmp);
+			(void)fs_unlink(s->fs, tmp);
 	}
 	free(path);
 	free(tmp);

@@ -177,7 +177,7 @@ bool store_prepare_live(struct store *s)
 	/* Few keys are learned now, before there are many. A search reports
 	 * the lack of memory. */
 	if (!s->segs.live.tracked)
-		(void)!liveness_step(s);
+		(void)liveness_step(s);
 	return true;
 }
 

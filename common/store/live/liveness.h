@@ -11,7 +11,7 @@
 /* Whether store_know_live() would take more than a few steps. */
 bool liveness_lags(const struct store *s);
 /* Does a bounded part of that work. KV_ENOMEM. */
-MUST_CHECK int liveness_step(struct store *s);
+[[nodiscard]] int liveness_step(struct store *s);
 /* Sets or clears the bits of the items that a rollback would restore. False:
  * there are too many, and nothing was done. */
 bool liveness_keep_returning(struct store *s, bool keep);
@@ -20,9 +20,9 @@ bool liveness_keep_returning(struct store *s, bool keep);
 
 /* Replaces the bitmaps by the saved ones. False: there are none, or they do not
  * describe a prefix of this log. */
-MUST_CHECK bool liveness_load(struct store *s);
+[[nodiscard]] bool liveness_load(struct store *s);
 /* Makes the extents of the snapshot those of the whole log, if it can. */
-MUST_CHECK bool liveness_list_extents(struct store *s);
+[[nodiscard]] bool liveness_list_extents(struct store *s);
 /* Saves the bitmaps if they are durable and can be written. They must be known,
  * unless this program has written much of the store. */
 void liveness_save(struct store *s);

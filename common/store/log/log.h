@@ -80,7 +80,7 @@ struct store_log {
 };
 
 /* Gives a replicated store its log. 0 or KV_ENOMEM. */
-MUST_CHECK int log_new(struct store *s);
+[[nodiscard]] int log_new(struct store *s);
 void log_free(struct store_log *log); /* NULL is allowed */
 
 /* ---- log.c ---- */
@@ -94,8 +94,8 @@ static inline struct log_entry *log_pending(const struct store *s,
 }
 
 /* Room for one more entry in the segment, and for the undo of n changes. */
-MUST_CHECK int log_reserve(struct store *s, struct segment *seg, size_t n);
-MUST_CHECK int log_reserve_undo(struct store_log *log, size_t n);
+[[nodiscard]] int log_reserve(struct store *s, struct segment *seg, size_t n);
+[[nodiscard]] int log_reserve_undo(struct store_log *log, size_t n);
 /* Where the undo of the next entry to be applied goes. */
 struct undo *log_undo(struct store_log *log);
 /* There are no undo entries: a long entry's memory is given back. */
@@ -108,11 +108,11 @@ void log_add(struct store *s, struct segment *seg, uint64_t at, uint64_t term,
 	     size_t n);
 /* An item of a pending entry, whose value may be damaged: the record knows that
  * key and head are not. 0 or KV_EDAMAGED. */
-MUST_CHECK int log_item_head(const struct store *s, location l,
-			     struct stored_item *item);
+[[nodiscard]] int log_item_head(const struct store *s, location l,
+				struct stored_item *item);
 
 /* Room for n more parts in the chain, and one of them. */
-MUST_CHECK int log_chain_reserve(struct store_log *log, size_t n);
+[[nodiscard]] int log_chain_reserve(struct store_log *log, size_t n);
 void log_chain_add(struct store_log *log, struct log_part *p);
 /* Drops the parts up to that of `seg` from the chain, if it is in there. */
 void log_chain_trim(struct store_log *log, const struct segment *seg);
@@ -154,18 +154,18 @@ enum log_check { LOG_HEADER, LOG_HEADS, LOG_VALUES };
 /* Finds an entry that is in the log: where the last reading ended, or from a
  * mark; but with LOG_HEADS the place is right whatever the disk has.
  * KV_EDAMAGED, and noted. */
-MUST_CHECK int log_seek(const struct store *s, uint64_t index,
-			enum log_check check, struct log_place *p);
+[[nodiscard]] int log_seek(const struct store *s, uint64_t index,
+			   enum log_check check, struct log_place *p);
 /* The record there; *length is that of its items. KV_EDAMAGED, and noted. */
-MUST_CHECK int log_record_at(const struct store *s, const struct log_place *p,
-			     enum log_check check, const char **record,
-			     uint64_t *length);
+[[nodiscard]] int log_record_at(const struct store *s,
+				const struct log_place *p, enum log_check check,
+				const char **record, uint64_t *length);
 
 /* Verifies the items of that record that begin before `until`, going on from
  * *walk; with the last one, the record. KV_EDAMAGED, and noted. */
-MUST_CHECK int log_verify(const struct store *s, const struct segment *seg,
-			  uint64_t at, uint64_t index, enum log_check check,
-			  uint64_t until, struct log_walk *walk);
+[[nodiscard]] int log_verify(const struct store *s, const struct segment *seg,
+			     uint64_t at, uint64_t index, enum log_check check,
+			     uint64_t until, struct log_walk *walk);
 
 /* The record of that entry, at that offset, is damaged: KV_EDAMAGED, with the
  * text. */

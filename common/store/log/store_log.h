@@ -66,8 +66,8 @@ uint64_t store_log_spans(const struct store *s, store_log_span_fn *fn,
  * the last call ended is cheap. KV_ENOTFOUND: no longer, or not yet, in the
  * log. KV_ENOMEM, KV_EDAMAGED. After an error `out` is as it was.
  */
-MUST_CHECK int store_log_read(struct store *s, uint64_t from, uint64_t to,
-			      size_t max, struct buf *out, uint64_t *last);
+[[nodiscard]] int store_log_read(struct store *s, uint64_t from, uint64_t to,
+				 size_t max, struct buf *out, uint64_t *last);
 
 /* Calls fn for each entry from `from` on, which is in the log or behind it,
  * that sets the key, until one call returns an error. That, or KV_EDAMAGED:
@@ -92,8 +92,8 @@ struct store_log_entry {
 	/* Holds the items, and store_log_append() may take it; or NULL. */
 	struct buf *buffer;
 };
-MUST_CHECK int store_log_entry_next(struct slice *bytes,
-				    struct store_log_entry *entry);
+[[nodiscard]] int store_log_entry_next(struct slice *bytes,
+				       struct store_log_entry *entry);
 /* Value of the item with that key in the entry; false: it has none. */
 bool store_log_entry_get(const struct store_log_entry *entry, struct slice key,
 			 struct slice *value);
@@ -219,8 +219,8 @@ void store_log_refuse(struct store *s, const char *why);
 
 /* A system key's value as committed (and, leading, applied). KV_ENOTFOUND,
  * KV_EDAMAGED. */
-MUST_CHECK int store_system_get(struct store *s, struct slice key,
-				struct slice *value);
+[[nodiscard]] int store_system_get(struct store *s, struct slice key,
+				   struct slice *value);
 
 /*
  * Snapshots: all live items (own ones too) as of one committed index, read in
@@ -235,8 +235,9 @@ MUST_CHECK int store_system_get(struct store *s, struct slice key,
 struct store_snapshot;
 int store_snapshot_begin(struct store *s, struct store_snapshot **out,
 			 uint64_t *index, uint64_t *term);
-MUST_CHECK int store_snapshot_next(struct store *s, struct store_snapshot *snap,
-				   size_t max, struct buf *out, bool *done);
+[[nodiscard]] int store_snapshot_next(struct store *s,
+				      struct store_snapshot *snap, size_t max,
+				      struct buf *out, bool *done);
 void store_snapshot_end(struct store *s, struct store_snapshot *snap);
 
 /*

@@ -315,7 +315,7 @@ static int adopt_spares(struct store *s, const struct buf *names)
 			/* Release 0.6.0 also recycles trimmed segments. If a
 			 * hole stays, a write to it finds the disk full. */
 			if (file_is_sparse(spare.file))
-				(void)!file_allocate(spare.file, 0, spare.size);
+				(void)file_allocate(spare.file, 0, spare.size);
 			s->spares.list[s->spares.n++] = spare;
 			continue;
 		}
@@ -819,7 +819,7 @@ int store_close(struct store *s)
 	/* All writes are durable, and the next owner repeats failed upkeep. */
 	if (r == 0 && s->serves && store_is_partial(s)) {
 		s->serves = false;
-		(void)!store_maintain(s);
+		(void)store_maintain(s);
 	}
 	if (r == 0 && writes) {
 		index_active(s);

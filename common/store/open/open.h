@@ -7,20 +7,20 @@
 #include "store/compact/compact.h"
 
 /* Locked, but nothing of it read. */
-MUST_CHECK int store_open_unread(struct store **out, const char *dir,
-				 const struct store_options *options);
+[[nodiscard]] int store_open_unread(struct store **out, const char *dir,
+				    const struct store_options *options);
 /* Opens for reading only, whichever kind it is. */
-MUST_CHECK int store_open_either(struct store **out, const char *dir,
-				 struct fs *fs);
+[[nodiscard]] int store_open_either(struct store **out, const char *dir,
+				    struct fs *fs);
 
 /* Looks for missing segments in a store that is in use, and was opened unread.
  * KV_ELOCKED: a segment came or went meanwhile. */
-MUST_CHECK int store_check_listing(struct store *s);
+[[nodiscard]] int store_check_listing(struct store *s);
 
 /* The error for a directory with SALVAGE_MARKER. */
 int store_refuse_unfinished(const char *dir);
 
 /* upgrade.c: converts the store to the current format. `fs` holds the lock. */
-MUST_CHECK int store_upgrade(const char *dir, struct fs *fs);
+[[nodiscard]] int store_upgrade(const char *dir, struct fs *fs);
 
 #endif

@@ -25,15 +25,15 @@
 
 /* Keeps a segment readable after its files have been deleted. Call it
  * before its index is opened, and after. */
-MUST_CHECK int reader_keep_segment(struct segment *seg);
+[[nodiscard]] int reader_keep_segment(struct segment *seg);
 
 /* Call these before the end of the log is found. */
 void reader_note_time(struct store *s);
 void reader_note_search_file(struct store *s, const char *name);
 
 /* As tail_find(), but what it finds is durable. */
-MUST_CHECK int reader_find_tail(struct store *s, const struct segment *seg,
-				uint64_t from, struct tail *tail);
+[[nodiscard]] int reader_find_tail(struct store *s, const struct segment *seg,
+				   uint64_t from, struct tail *tail);
 
 /* Whether a reader may be writing a temporary file of that name. */
 bool reader_may_write(const char *name);

@@ -86,6 +86,6 @@ bool store_free_unused(struct fs *fs, const char *dir, bool damaged)
 		freed = true;
 	/* Some file systems reuse blocks only after the next commit. */
 	if (freed)
-		(void)!fs_sync_dir(fs, dir);
+		(void)fs_sync_dir(fs, dir);
 	return freed;
 }

@@ -295,7 +295,7 @@ static int replace_file(struct store *s, const struct segment *from,
 		r = failed(s, fs_rename(s->fs, temporary, path));
 	if (r == 0)
 		return failed(s, fs_sync_dir(s->fs, s->dir));
-	(void)!fs_unlink(s->fs, temporary);
+	(void)fs_unlink(s->fs, temporary);
 	return r;
 }
 

@@ -12,8 +12,8 @@
  * until the next flush or task ends. *seq gets the number that must be durable
  * before anybody is told of it (0: it is). KV_EDAMAGED, naming the place, if it
  * is not what once came in. */
-MUST_CHECK int store_item(const struct store *s, location l,
-			  struct stored_item *item, uint64_t *seq);
+[[nodiscard]] int store_item(const struct store *s, location l,
+			     struct stored_item *item, uint64_t *seq);
 
 static inline bool store_item_is_durable(const struct store *s, location l)
 {
@@ -22,8 +22,8 @@ static inline bool store_item_is_durable(const struct store *s, location l)
 
 /* A durable item, without a second try or any change to the segment. False:
  * ask store_item(). */
-MUST_CHECK bool store_item_at_once(const struct segment *seg, uint64_t at,
-				   struct stored_item *item);
+[[nodiscard]] bool store_item_at_once(const struct segment *seg, uint64_t at,
+				      struct stored_item *item);
 
 /* The same for a segment with known damage, where the item may be misplaced:
  * the caller compares its key and version. */
@@ -32,29 +32,30 @@ bool store_item_is_intact(const struct segment *seg, uint64_t at,
 
 /* As store_item(), and it must be of that key: a block that the disk wrote to
  * the wrong place has sound items of other keys. */
-MUST_CHECK int store_item_of(const struct store *s, struct slice key,
-			     location l, struct stored_item *item,
-			     uint64_t *seq);
+[[nodiscard]] int store_item_of(const struct store *s, struct slice key,
+				location l, struct stored_item *item,
+				uint64_t *seq);
 
 /* Does not verify the item, so its fields are only hints. */
-MUST_CHECK bool store_item_peek(const struct store *s, location l,
-				struct stored_item *item);
+[[nodiscard]] bool store_item_peek(const struct store *s, location l,
+				   struct stored_item *item);
 
 /* Appends the item as a segment would hold it. */
 void item_append(struct buf *out, const struct stored_item *item);
 
 /* Reads the item of an entry of the expiry index. KV_ENOTFOUND: the entry is
  * stale, and item->key is empty or the key that it had. KV_EDAMAGED. */
-MUST_CHECK int expiry_check(const struct store *s, const struct expiry_entry *e,
-			    struct stored_item *item);
+[[nodiscard]] int expiry_check(const struct store *s,
+			       const struct expiry_entry *e,
+			       struct stored_item *item);
 
 /* ---- decompress.c; see store/compression.h ---- */
 
 void compression_load(struct store *s);
 /* Learns from a sound item with key_is_dictionary(). Errors as
  * dictionaries_add(). */
-MUST_CHECK int compression_take(struct compression *c,
-				const struct stored_item *item);
+[[nodiscard]] int compression_take(struct compression *c,
+				   const struct stored_item *item);
 
 static inline struct compression *compression_refresh(struct store *s)
 {
@@ -70,8 +71,8 @@ static inline const struct dictionaries *compression_peek(const struct store *s)
 }
 
 /* item_decompress(), for any item. */
-MUST_CHECK int store_decompress(struct store *s, struct stored_item *item,
-				char *to);
+[[nodiscard]] int store_decompress(struct store *s, struct stored_item *item,
+				   char *to);
 
 /* The dictionary_bit() of each dictionary that the segment may use. */
 uint64_t segment_dictionaries(const struct store *s, const struct segment *seg);
@@ -119,8 +120,8 @@ static inline bool item_is_remnant(const char *left, struct slice bytes)
 }
 /* Writes what belongs at that offset of the segment over what is left of it. It
  * lasts with store_sync_healed(). Or KV_EIO. */
-MUST_CHECK int store_mend(struct store *s, struct segment *seg, uint64_t at,
-			  uint64_t version, struct slice bytes);
+[[nodiscard]] int store_mend(struct store *s, struct segment *seg, uint64_t at,
+			     uint64_t version, struct slice bytes);
 /* For the tick: has compaction replace segments that healed only in memory. */
 void damage_rewrite_step(struct store *s);
 /* The disk has this part of the segment whole: some of it may be damaged no
@@ -151,12 +152,13 @@ struct snapshot {
 	} pages[SNAPSHOT_PAGES];  /* the last ones */
 };
 
-MUST_CHECK int snapshot_take(struct store *s, const struct range *range,
-			     struct slice after, uint64_t max, uint64_t *id);
+[[nodiscard]] int snapshot_take(struct store *s, const struct range *range,
+				struct slice after, uint64_t max, uint64_t *id);
 /* One of all keys and without pages, for a single request. Before the store
  * rolls back or closes it calls `lose`, which has to end the snapshot. */
-MUST_CHECK int snapshot_take_private(struct store *s, void (*lose)(void *arg),
-				     void *arg, struct snapshot **out);
+[[nodiscard]] int snapshot_take_private(struct store *s,
+					void (*lose)(void *arg), void *arg,
+					struct snapshot **out);
 /* Whether a key that a walk has found at `l` existed, and had not expired, when
  * the snapshot was taken. */
 bool snapshot_shows(const struct store *s, const struct snapshot *snap,

@@ -40,8 +40,9 @@ static inline bool is_live_view(const struct view *v)
 
 /* With a `seq` below commit.applied, the caller must pass the changes since
  * then to view_record(), oldest first. 0 or KV_ENOMEM. */
-MUST_CHECK int view_open(struct store *s, struct view *v,
-			 const struct range *range, bool system, uint64_t seq);
+[[nodiscard]] int view_open(struct store *s, struct view *v,
+			    const struct range *range, bool system,
+			    uint64_t seq);
 void view_close(struct store *s, struct view *v);
 
 /* The record `seq` has changed the key, which was at `before`. */

@@ -69,7 +69,7 @@ void scrub_position_save(struct fs *fs, const char *dir,
 	if (directory_open(fs, dir, STORE_SCRUB_FILE, FS_WRITE, &f) == 0 ||
 	    directory_open(fs, dir, STORE_SCRUB_FILE, FS_WRITE | FS_CREATE,
 			   &f) == 0)
-		(void)!file_pwrite(f, p, sizeof(*p), 0);
+		(void)file_pwrite(f, p, sizeof(*p), 0);
 	file_close(f);
 }
 

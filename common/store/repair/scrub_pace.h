@@ -18,8 +18,8 @@ struct scrub_position {
 };
 
 /* False: there is nothing to save. */
-MUST_CHECK bool scrub_position_get(const struct store *s,
-				   struct scrub_position *p);
+[[nodiscard]] bool scrub_position_get(const struct store *s,
+				      struct scrub_position *p);
 /* Any thread. It is not synced, and a failure is not reported. */
 void scrub_position_save(struct fs *fs, const char *dir,
 			 const struct scrub_position *p);

@@ -103,7 +103,7 @@ void store_import_free(struct store_import *im)
 /* The next import tries again. */
 void store_import_discard(const char *dir, struct fs *fs)
 {
-	(void)!import_clear(fs, dir);
+	(void)import_clear(fs, dir);
 }
 
 uint64_t store_snapshot_bytes(const struct store *s)

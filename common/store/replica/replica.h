@@ -8,14 +8,14 @@
 
 /* Removes an import that was never put in place, or makes the place for one.
  * 0 or -errno. */
-MUST_CHECK int import_clear(struct fs *fs, const char *dir);
+[[nodiscard]] int import_clear(struct fs *fs, const char *dir);
 /* Completes a switch that was begun, after a crash. */
-MUST_CHECK int import_resume(struct fs *fs, const char *dir);
+[[nodiscard]] int import_resume(struct fs *fs, const char *dir);
 
 /* Drops segments that a later one has replaced. Slots are in the order of the
  * segments' numbers, and stay so. */
-MUST_CHECK int log_drop_replaced(struct store *s);
+[[nodiscard]] int log_drop_replaced(struct store *s);
 /* The chain, what is committed, and what is pending; after the merge. */
-MUST_CHECK int log_recover(struct store *s);
+[[nodiscard]] int log_recover(struct store *s);
 
 #endif

@@ -132,7 +132,7 @@ static void to_last_entry(const struct store *s, struct follow *f)
 	struct log_place p;
 
 	if (!log_has(s, f->version)) {
-		(void)!store_log_term(s, f->version, &f->term);
+		(void)store_log_term(s, f->version, &f->term);
 		return;
 	}
 	f->pass_to = f->version;

@@ -39,8 +39,8 @@ void follow_note_expiry(const struct store *s, struct follow *f,
 /* Whether a key of a subscriber at f->version may be gone without a trace. */
 bool follow_may_miss_expiry(const struct store *s, const struct follow *f);
 /* At the end of the log: reports the expiries that it lacks. */
-MUST_CHECK int follow_report_expired(struct store *s, struct follow *f,
-				     struct follow_step *step);
+[[nodiscard]] int follow_report_expired(struct store *s, struct follow *f,
+					struct follow_step *step);
 
 /* Whether every expiry of a key that a subscriber is shown reaches the log. */
 static inline bool follow_logs_expiry(const struct store *s)

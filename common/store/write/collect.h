@@ -40,8 +40,8 @@ struct builder {
 };
 
 /* The generation is not garbage until collect_end_build(). 0 or KV_ENOMEM. */
-MUST_CHECK int collect_build(struct store *s, struct builder *b,
-			     uint64_t generation);
+[[nodiscard]] int collect_build(struct store *s, struct builder *b,
+				uint64_t generation);
 bool collect_builds(const struct builder *b, uint64_t generation);
 void collect_end_build(struct store *s, struct builder *b);
 
@@ -70,6 +70,6 @@ int collect_is_garbage(struct store *s, uint64_t generation,
 		       collect_read_fn *read, void *arg);
 
 /* Appends a prefix tombstone for the subkeys, and deletes the owner record. */
-MUST_CHECK int collect_drop_range(struct store *s, uint64_t generation);
+[[nodiscard]] int collect_drop_range(struct store *s, uint64_t generation);
 
 #endif

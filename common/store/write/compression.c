@@ -148,7 +148,7 @@ static void write_due(struct store *s)
 
 	if (s->options.compress != STORE_COMPRESS_KEEP &&
 	    c->setting.on != wanted) {
-		(void)!compression_set(s, wanted, slice_str(""), false);
+		(void)compression_set(s, wanted, slice_str(""), false);
 		return;
 	}
 	/* No value may depend on a dictionary that only one file has. */
@@ -182,7 +182,7 @@ static void heal_copies(struct store *s)
 		struct slice key = store_damaged_key(s, i);
 
 		if (key_is_dictionary(key) && heal_key(s, key)) {
-			(void)!store_sync_healed(s);
+			(void)store_sync_healed(s);
 			return;
 		}
 	}

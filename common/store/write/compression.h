@@ -12,15 +12,16 @@ void store_compress(struct store *s, struct stored_item *item);
 
 /* Appends the setting, and the dictionary unless that is empty. `converts`: all
  * older segments are to be converted. */
-MUST_CHECK int compression_set(struct store *s, bool on,
-			       struct slice dictionary, bool converts);
+[[nodiscard]] int compression_set(struct store *s, bool on,
+				  struct slice dictionary, bool converts);
 
 /* Writes what is due, repairs damaged copies, and drops unused dictionaries. */
 void compression_step(struct store *s);
 
 /* Appends the contents of the copy file (store/copies.h): the setting, the
  * dictionaries, and the proposed one with version 0. KV_EDAMAGED. */
-MUST_CHECK int compression_copy(const struct compression *c, struct buf *out);
+[[nodiscard]] int compression_copy(const struct compression *c,
+				   struct buf *out);
 /* A hash of those contents; 0 if there are none, or they are not committed. */
 uint64_t compression_signature(struct store *s);
 

@@ -313,7 +313,7 @@ static void unname_file(struct store_flush *job, int error)
 		r = fs_sync_dir(fs, job->store->dir);
 		job->stray = space_is_out(error) && space_is_out(r);
 		if (r != 0 && !job->stray)
-			(void)!fs_rename(fs, job->temporary, job->path);
+			(void)fs_rename(fs, job->temporary, job->path);
 	}
 	job->named = r != 0 && !job->stray;
 }
@@ -341,7 +341,7 @@ static int remove_stray(struct store *s)
 
 	if (r != 0)
 		return r;
-	(void)!fs_unlink(s->fs, s->commit.stray);
+	(void)fs_unlink(s->fs, s->commit.stray);
 	free(s->commit.stray);
 	s->commit.stray = NULL;
 	return 0;
@@ -453,8 +453,8 @@ static void flush_succeeded(struct store *s, const struct store_flush *job)
 	s->space.group_bytes += g->bytes.len / 8 - s->space.group_bytes / 8;
 	/* The map may have lost a page before this was written to it. */
 	if (fs_lost_pages() != 0)
-		(void)!file_remap(g->seg->file, g->seg->base, g->base,
-				  g->bytes.len);
+		(void)file_remap(g->seg->file, g->seg->base, g->base,
+				 g->bytes.len);
 	g->seg->durable = group_end(g);
 	g->seg->unvouched = true;
 	commit_synced(s, g);
@@ -474,13 +474,13 @@ static void discard_file(struct store *s, struct store_flush *job)
 	file_close(seg->file != NULL ? seg->file : job->spare.file);
 	seg->file = NULL;
 	if (job->spare.path != NULL)
-		(void)!fs_unlink(s->fs, job->spare.path);
+		(void)fs_unlink(s->fs, job->spare.path);
 	if (job->stray) {
 		job->group->landed = true;
 		s->commit.stray = job->temporary;
 		job->temporary = NULL;
 	} else if (s->commit.stray == NULL) {
-		(void)!fs_unlink(s->fs, job->temporary);
+		(void)fs_unlink(s->fs, job->temporary);
 	}
 }
 

@@ -33,14 +33,15 @@ struct hidden {
 };
 
 /* For the record at offset `at`, of at most n items. 0 or KV_ENOMEM. */
-MUST_CHECK int hidden_init(struct hidden *h, const struct segment *seg,
-			   uint64_t at, size_t n, uint64_t seq,
-			   struct undo *undo, uint64_t seed);
+[[nodiscard]] int hidden_init(struct hidden *h, const struct segment *seg,
+			      uint64_t at, size_t n, uint64_t seq,
+			      struct undo *undo, uint64_t seed);
 void hidden_release(struct hidden *h);
 
 /* Applies the next item, which is at `bytes` and decoded in *item. */
-MUST_CHECK int hidden_apply(struct store *s, struct hidden *h,
-			    const char *bytes, const struct stored_item *item);
+[[nodiscard]] int hidden_apply(struct store *s, struct hidden *h,
+			       const char *bytes,
+			       const struct stored_item *item);
 
 /* The record counts from now on: replies about absent keys depend on it. */
 void hidden_reveal(struct store *s, const struct hidden *h);

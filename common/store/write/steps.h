@@ -43,12 +43,12 @@ struct stepped_write {
 
 /* Plans the changes that were added since the last call. In a coroutine it may
  * yield, or be cancelled. */
-MUST_CHECK int steps_plan(const struct store *s, struct stepped_write *w);
-MUST_CHECK int steps_begin(struct store *s, struct stepped_write *w);
+[[nodiscard]] int steps_plan(const struct store *s, struct stepped_write *w);
+[[nodiscard]] int steps_begin(struct store *s, struct stepped_write *w);
 /* True once the write is in the log, or has been rolled back. */
 bool steps_take(struct store *s);
 /* Takes the remaining steps, except those of store_log_unwind(). */
-MUST_CHECK int steps_end(struct store *s);
+[[nodiscard]] int steps_end(struct store *s);
 
 /* The record that reads must not see yet, or NULL. */
 const struct hidden *steps_hidden(const struct store *s);

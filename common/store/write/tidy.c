@@ -78,7 +78,7 @@ static void take_half(struct store *s, unsigned half)
 	if (half % 2 == 0)
 		segment_set_full(s->segs.active);
 	else if (segment_full(s->segs.active) && collect_may_write(s))
-		(void)!store_append(s, NULL, 0);
+		(void)store_append(s, NULL, 0);
 }
 
 /* Whether a sweep would compact the segment, if only the log went on in

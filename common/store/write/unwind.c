@@ -71,7 +71,7 @@ int log_settle(struct store *s)
 void store_log_follow(struct store *s)
 {
 	store_log_step_down(s);
-	(void)!log_settle(s); /* if not now, then before anybody reads */
+	(void)log_settle(s); /* if not now, then before anybody reads */
 }
 
 bool store_log_is_settled(const struct store *s)

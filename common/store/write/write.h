@@ -22,12 +22,12 @@ bool store_has_expired(const struct store *s);
 uint64_t store_last_expired(const struct store *s);
 
 /* append.c: 0, or KV_EREADONLY and why. */
-MUST_CHECK int store_writable(const struct store *s);
+[[nodiscard]] int store_writable(const struct store *s);
 /* The same, or KV_EUNAVAILABLE: only a leader makes entries. */
-MUST_CHECK int store_may_append(const struct store *s);
+[[nodiscard]] int store_may_append(const struct store *s);
 /* Appends the changes as one record and applies them: all or none. */
-MUST_CHECK int store_append(struct store *s, const struct change *changes,
-			    size_t n);
+[[nodiscard]] int store_append(struct store *s, const struct change *changes,
+			       size_t n);
 /* The memory that it may move, and that no change may point into. */
 static inline struct slice store_movable_bytes(const struct store *s)
 {
@@ -93,8 +93,8 @@ struct placed {
 	uint64_t digest;
 };
 /* Reserves it, by upper bounds. `format`: the highest item_format() in it. */
-MUST_CHECK int store_reserve(struct store *s, const struct space_request *w,
-			     unsigned format, struct placed *p);
+[[nodiscard]] int store_reserve(struct store *s, const struct space_request *w,
+				unsigned format, struct placed *p);
 /* Encodes the next `n` changes. */
 void store_encode_items(struct store *s, struct placed *p,
 			const struct change *changes, size_t n);
@@ -166,12 +166,12 @@ static inline void steps_finish(struct store *s)
 
 /* Applies the n items of a record, whose first lies at offset `at` of the
  * segment, to the index: all or none. What undoes it goes to undo[0..n). */
-MUST_CHECK int store_apply(struct store *s, const struct segment *seg,
-			   const char *items, uint64_t at, size_t n,
-			   uint64_t seq, struct undo *undo);
+[[nodiscard]] int store_apply(struct store *s, const struct segment *seg,
+			      const char *items, uint64_t at, size_t n,
+			      uint64_t seq, struct undo *undo);
 /* Undoes one change to the index and the accounts. KV_ENOMEM, KV_EDAMAGED (the
  * item that did it cannot be read): nothing is undone. */
-MUST_CHECK int store_undo(struct store *s, const struct undo *u);
+[[nodiscard]] int store_undo(struct store *s, const struct undo *u);
 /* The same where there is no trying again: what cannot be put back is missing
  * from now on. That takes memory only for a key that was deleted. */
 void store_undo_or_lose(struct store *s, const struct undo *u);
@@ -181,14 +181,14 @@ void store_require_format(struct store *s, unsigned format);
 
 /* The group that a record of that many bytes belongs into; starts a group or
  * a segment if need be. KV_EFULL: there is no room for one. */
-MUST_CHECK int store_group_for(struct store *s, uint64_t bytes,
-			       uint64_t index_bytes, struct group **out);
+[[nodiscard]] int store_group_for(struct store *s, uint64_t bytes,
+				  uint64_t index_bytes, struct group **out);
 /* A record did not come to be. A group that was begun for it goes as well:
  * there is nothing to flush. */
 void store_drop_empty(struct store *s, struct group *g);
 /* relocate.c: moves every waiting record to a fresh segment after a failed
  * sync. On failure all is as before. */
-MUST_CHECK int store_relocate(struct store *s);
+[[nodiscard]] int store_relocate(struct store *s);
 /* Takes every waiting record back, save those of a flush under way: it decides
  * about them. Of a store that is not replicated. */
 void store_take_back(struct store *s);
@@ -199,6 +199,6 @@ void store_fail(struct store *s, int code, const char *why);
 void store_check_rollback(struct store *s, int code);
 /* unwind.c: completes a rollback, in one go: until then nothing may be read. 0
  * if the store has no log. */
-MUST_CHECK int log_settle(struct store *s);
+[[nodiscard]] int log_settle(struct store *s);
 
 #endif

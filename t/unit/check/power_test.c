@@ -135,10 +135,10 @@ static void a_spare_is_not_reused_while_it_may_get_its_old_name_back(void)
 			  0);
 		CHECK_INT(store_sync(s), 0);
 		simfs_inject(sim, &fault);
-		(void)!store_maintain(s);
+		(void)store_maintain(s);
 		fired = simfs_fired(sim) != 0;
 		simfs_clear_faults(sim);
-		(void)!store_close(s);
+		(void)store_close(s);
 		CHECK_INT(open_store(sim), 0);
 		simfs_watch(sim, expect_kept, NULL);
 		for (int i = 0; i < 3; i++)

@@ -231,7 +231,7 @@ static void turn(void)
 		subscriber.wake(subscriber.arg);
 	coord_resume(mirror);
 	coord_flushed(mirror, store_sync(copy));
-	(void)!store_maintain(copy);
+	(void)store_maintain(copy);
 	(void)search_queue_admit(queue);
 	while ((job = search_queue_next(queue)) != NULL) {
 		search_job_run(job);

@@ -475,7 +475,7 @@ static void a_full_disk_refuses_elements_but_not_their_removal(void)
 	by_delete();
 	/* A task that fails is put off, and then the others have their turn. */
 	for (unsigned i = 0; i < 50; i++, now += 200)
-		(void)!store_maintain(s);
+		(void)store_maintain(s);
 	CHECK_INT(system_keys(), SMALL);
 	CHECK_INT(fill("new", 0, LARGE), 0);
 	commit();

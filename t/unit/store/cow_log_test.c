@@ -111,7 +111,7 @@ static void end(unsigned term)
 	check_values(term);
 	CHECK_INT(store_maintain(s), 0);
 	next = simfs_power_cycle(sim, NULL, NULL);
-	(void)!store_close(s);
+	(void)store_close(s);
 	simfs_free(sim);
 	sim = next;
 	open_store();

@@ -45,7 +45,7 @@ static void pass(uint64_t ms)
 
 		while ((task = store_task_begin(s)) != NULL) {
 			store_task_run(task);
-			(void)!store_task_end(s, task);
+			(void)store_task_end(s, task);
 		}
 	}
 }

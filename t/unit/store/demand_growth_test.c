@@ -182,7 +182,7 @@ static bool maintain_with(const struct simfs *start, struct simfs_fault fault)
 
 	open_as(WRITER);
 	simfs_inject(sim, &fault);
-	(void)!store_maintain(s);
+	(void)store_maintain(s);
 	fired = simfs_fired(sim) != 0;
 	CHECK(fired || s->stats.released_segments >= 8);
 	simfs_clear_faults(sim);

@@ -404,8 +404,8 @@ static void a_copy_of_a_killed_writer_opens_over_an_older_copy(void)
 							.nth = nth});
 		for (unsigned i = 0;
 		     i < 8 && set("churn", value_of(i, LARGE)) == 0; i++)
-			(void)!store_sync(s);
-		(void)!store_close(s);
+			(void)store_sync(s);
+		(void)store_close(s);
 		was_killed = simfs_fired(sim) != 0;
 		sim = simfs_copy(original, NULL);
 		CHECK_INT(fs_list(simfs_fs(older), "db", keep_file, older), 0);

@@ -465,7 +465,7 @@ static void the_history_stays_if_a_full_disk_recovers_in_time(void)
 	simfs_limit(sim, 1);
 	for (unsigned i = 0; i < 10; i++, now += 1000) {
 		(void)store_expire_step(s, 1000);
-		(void)!store_maintain(s);
+		(void)store_maintain(s);
 	}
 	CHECK(space_is_wanted(s));
 	simfs_limit(sim, 0);

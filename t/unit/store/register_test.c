@@ -50,7 +50,7 @@ static void open_store(void)
 static void finish(void)
 {
 	if (s != NULL)
-		(void)!store_close(s);
+		(void)store_close(s);
 	simfs_free(sim);
 	s = NULL;
 	sim = NULL;
@@ -74,7 +74,7 @@ static void power_cut(void)
 	struct simfs *next = simfs_power_cycle(sim, NULL, NULL);
 
 	CHECK(next != NULL);
-	(void)!store_close(s);
+	(void)store_close(s);
 	simfs_free(sim);
 	sim = next;
 	open_store();

@@ -67,7 +67,7 @@ static void pass(uint64_t ms)
 
 		while ((task = store_task_begin(s)) != NULL) {
 			store_task_run(task);
-			(void)!store_task_end(s, task);
+			(void)store_task_end(s, task);
 		}
 		now_ms += step;
 		ms -= step;
@@ -294,7 +294,7 @@ static void a_write_that_cannot_move_after_a_failed_sync_is_not_refused(void)
 	CHECK(store_sync(s) != 0);
 	CHECK(store_failed(s, &why) != 0);
 	simfs_clear_faults(sim);
-	(void)!store_close(s);
+	(void)store_close(s);
 	open_store();
 	CHECK(has("first", "1"));
 	end();
@@ -310,7 +310,7 @@ static void a_store_opens_on_a_full_disk(void)
 	simfs_limit(sim, 1);
 	next = simfs_power_cycle(sim, NULL, NULL);
 	CHECK(next != NULL);
-	(void)!store_close(s);
+	(void)store_close(s);
 	simfs_free(sim);
 	sim = next;
 	open_store();

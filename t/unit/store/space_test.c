@@ -69,10 +69,10 @@ static void serve(void)
 	struct store_task *task;
 
 	(void)store_expire_step(s, 1000);
-	(void)!store_sync(s);
+	(void)store_sync(s);
 	while ((task = store_task_begin(s)) != NULL) {
 		store_task_run(task);
-		(void)!store_task_end(s, task);
+		(void)store_task_end(s, task);
 	}
 	now_ms += 100;
 }
@@ -182,7 +182,7 @@ static void delete_part(uint64_t *seed, unsigned stored)
 
 static void reopen(void)
 {
-	(void)!store_maintain(s);
+	(void)store_maintain(s);
 	CHECK_INT(store_close(s), 0);
 	open_store();
 }

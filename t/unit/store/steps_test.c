@@ -308,7 +308,7 @@ static void it_is_refused_if_the_store_fails_meanwhile(void)
 	CHECK_INT(reply.code, KV_EREADONLY);
 	CHECK(has("first", "1"));
 	check_all(NULL, MANY);
-	(void)!store_close(s);
+	(void)store_close(s);
 	simfs_free(sim);
 }
 

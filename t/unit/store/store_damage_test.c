@@ -490,7 +490,7 @@ static void a_damaged_index_is_made_again_for_compaction(void)
 	for (unsigned n = 20; n < 40; n++) {
 		for (unsigned key = 0; key < KEYS; key += 2)
 			put(key, n, 0);
-		(void)!store_maintain(s);
+		(void)store_maintain(s);
 	}
 	/* What failed is tried again, and may meet the next one. */
 	for (unsigned i = 0; i < 4 && r != 0; i++) {
@@ -906,7 +906,7 @@ static void a_segment_without_any_index_is_replaced(void)
 		CHECK_INT(store_maintain(s), 0);
 		damage_text(slice_str("struck"));
 		scrub_all();
-		(void)!store_maintain(s); /* it finds that none can be made */
+		(void)store_maintain(s); /* it finds that none can be made */
 		CHECK_INT(store_maintain(s), 0);
 		CHECK_INT(store_damaged(s), 1);
 		CHECK_INT(del("struck"), 1);

@@ -63,7 +63,7 @@ static void end(void)
 {
 	char command[80];
 
-	(void)!store_close(s);
+	(void)store_close(s);
 	s = NULL;
 	snprintf(command, sizeof(command), "rm -rf '%s'*", dir);
 	CHECK_INT(system(command), 0);

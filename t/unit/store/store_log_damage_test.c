@@ -73,10 +73,10 @@ static void what_a_failed_sync_left_is_not_built_on(void)
 
 		begin(ENTRIES);
 		simfs_inject(sim, &fault);
-		(void)!store_maintain(s);
+		(void)store_maintain(s);
 		fired = simfs_fired(sim) > 0;
 		simfs_clear_faults(sim);
-		(void)!store_close(s);
+		(void)store_close(s);
 		CHECK_INT(workload_open(&log_script_kind, sim, &s), 0);
 		CHECK_INT(store_log_commit(s, ENTRIES), 0);
 		CHECK_INT(store_maintain(s), 0);

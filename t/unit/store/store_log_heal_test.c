@@ -51,8 +51,8 @@ static void begin(void)
 
 static void end(void)
 {
-	(void)!store_close(s);
-	(void)!store_close(other);
+	(void)store_close(s);
+	(void)store_close(other);
 	simfs_free(sim);
 	simfs_free(sim_2);
 }

@@ -311,7 +311,7 @@ static int sync_patiently(void)
 
 	if (r == 0 || memory.failed)
 		return r;
-	(void)!fs_sync_dir(simfs_fs(sc.sim), "/");
+	(void)fs_sync_dir(simfs_fs(sc.sim), "/");
 	return store_sync(sc.store);
 }
 

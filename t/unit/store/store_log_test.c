@@ -48,7 +48,7 @@ static void open_store(void)
 static void fresh(void)
 {
 	if (s != NULL)
-		(void)!store_close(s);
+		(void)store_close(s);
 	simfs_free(sim);
 	sim = simfs_new(0);
 	keep = 0;
@@ -57,7 +57,7 @@ static void fresh(void)
 
 static void finish(void)
 {
-	(void)!store_close(s);
+	(void)store_close(s);
 	simfs_free(sim);
 	s = NULL;
 	sim = NULL;
@@ -69,7 +69,7 @@ static void power_cut(void)
 	struct simfs *next = simfs_power_cycle(sim, NULL, NULL);
 
 	CHECK(next != NULL);
-	(void)!store_close(s);
+	(void)store_close(s);
 	simfs_free(sim);
 	sim = next;
 	open_store();
