@@ -9,6 +9,7 @@
 #define BASE_ARENA_H
 
 #include <stdbool.h>
+#include <stdckdint.h>
 #include <stddef.h>
 
 /* Under ASan an arena reuses no memory, so that any access after a reset is
@@ -83,7 +84,7 @@ static inline void *arena_alloc(struct arena *a, size_t count, size_t size)
 	struct arena_block *block = a->newest;
 	size_t bytes, at;
 
-	if (__builtin_mul_overflow(count, size, &bytes))
+	if (ckd_mul(&bytes, count, size))
 		return NULL;
 	if (block == NULL)
 		return arena_alloc_slow(a, bytes);

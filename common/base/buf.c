@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -52,13 +53,13 @@ char *buf_grow(struct buf *b, size_t more)
 
 	if (b->failed)
 		return NULL;
-	if (__builtin_add_overflow(b->len, more, &want))
+	if (ckd_add(&want, b->len, more))
 		goto fail;
 	cap = b->cap ? b->cap : BUF_MIN_CAP;
 	while (cap < want)
-		if (__builtin_mul_overflow(cap, 2, &cap))
+		if (ckd_mul(&cap, cap, 2))
 			goto fail;
-	if (__builtin_add_overflow(cap, b->headroom, &want))
+	if (ckd_add(&want, cap, b->headroom))
 		goto fail;
 	data = realloc(b->data != NULL ? b->data - b->headroom : NULL, want);
 	if (data == NULL)

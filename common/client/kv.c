@@ -20,6 +20,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -397,7 +398,7 @@ uint64_t client_expiry(uint64_t ttl_ms)
 
 	if (ttl_ms == 0)
 		return 0;
-	if (__builtin_add_overflow(clock_wall_ms(), ttl_ms, &when))
+	if (ckd_add(&when, clock_wall_ms(), ttl_ms))
 		return UINT64_MAX;
 	return when;
 }

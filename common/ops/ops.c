@@ -14,6 +14,7 @@
 #include "txn/value_pool.h"
 #include "types/export.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 
 int op_refuse_values(size_t max)
@@ -233,7 +234,7 @@ int op_add(struct txn *t, struct slice key, int64_t by, uint64_t expires_ms,
 				     "value is not an integer or out of range");
 	if (t->failed != 0)
 		return t->failed;
-	if (__builtin_add_overflow(value, by, sum))
+	if (ckd_add(sum, value, by))
 		return err_set(KV_EDATA,
 			       "increment or decrement would overflow");
 	text = txn_alloc(t, INT_TEXT_MAX);

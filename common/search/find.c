@@ -11,6 +11,7 @@
 #include "search/query/similar.h"
 #include "search/vector/near.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -151,7 +152,7 @@ static size_t wanted(const struct search_query *q)
 
 	if (q->limit == 0)
 		return 0;
-	return __builtin_add_overflow(q->offset, q->limit, &n) ? SIZE_MAX : n;
+	return ckd_add(&n, q->offset, q->limit) ? SIZE_MAX : n;
 }
 
 static bool is_unranked(const struct search_query *q)

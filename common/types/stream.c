@@ -9,6 +9,7 @@
 #include "types/sequence.h"
 
 #include <endian.h>
+#include <stdckdint.h>
 
 #define WORD_HEAD 4u
 
@@ -61,8 +62,8 @@ static bool parse_part(const char *at, const char *end, uint64_t *value)
 	for (; at < end; at++) {
 		unsigned digit = (unsigned)(*at - '0');
 
-		if (digit > 9 || __builtin_mul_overflow(*value, 10, value) ||
-		    __builtin_add_overflow(*value, digit, value))
+		if (digit > 9 || ckd_mul(value, *value, 10) ||
+		    ckd_add(value, *value, digit))
 			return false;
 	}
 	return true;

@@ -4,6 +4,7 @@
 #include "check/simfs/simfs_node.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -229,8 +230,7 @@ int simfs_node_write(struct simfs_node *node, const void *buf, size_t len,
 
 	if (len == 0)
 		return 0;
-	if (__builtin_add_overflow(off, len, &end) ||
-	    end > node->pool->file_max)
+	if (ckd_add(&end, off, len) || end > node->pool->file_max)
 		return -EFBIG;
 	simfs_cache_load(node, off, len);
 	if (end > node->size)

@@ -11,6 +11,7 @@
 #include "base/random.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,8 +35,7 @@ static bool few(const struct simfs_cut *cut, uint64_t limit)
 	uint64_t states = 1;
 
 	for (size_t i = 0; i < cut->npieces; i++)
-		if (__builtin_mul_overflow(states, cut->pieces[i].versions,
-					   &states) ||
+		if (ckd_mul(&states, states, cut->pieces[i].versions) ||
 		    states > limit)
 			return false;
 	return true;

@@ -5,6 +5,7 @@
 
 #include "proto/json/json.h"
 
+#include <stdckdint.h>
 #include <sys/param.h>
 
 const char *json_shown(struct slice s, char room[JSON_SHOWN_MAX])
@@ -176,8 +177,8 @@ bool json_parse_u64(struct slice s, uint64_t *out)
 	for (size_t i = 0; i < s.len; i++) {
 		char c = s.data[i];
 
-		if (c < '0' || c > '9' || __builtin_mul_overflow(v, 10, &v) ||
-		    __builtin_add_overflow(v, (uint64_t)(c - '0'), &v))
+		if (c < '0' || c > '9' || ckd_mul(&v, v, 10) ||
+		    ckd_add(&v, v, (uint64_t)(c - '0')))
 			return false;
 	}
 	*out = v;

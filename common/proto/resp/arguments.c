@@ -6,6 +6,7 @@
 #include "proto/resp/command.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 #define SCAN_COUNT 10 /* examined if COUNT does not say */
 
@@ -18,8 +19,8 @@ bool call_cursor(struct call *c, size_t i, uint64_t *cursor)
 	for (size_t at = 0; at < word.len; at++) {
 		unsigned digit = (unsigned)(word.data[at] - '0');
 
-		if (digit > 9 || __builtin_mul_overflow(*cursor, 10, cursor) ||
-		    __builtin_add_overflow(*cursor, digit, cursor)) {
+		if (digit > 9 || ckd_mul(cursor, *cursor, 10) ||
+		    ckd_add(cursor, *cursor, digit)) {
 			resp_error(c->out, "ERR invalid cursor");
 			return false;
 		}

@@ -6,6 +6,8 @@
  */
 #include "proto/resp/events.h"
 
+#include <stdckdint.h>
+
 static void invalid_expire_time(struct call *c)
 {
 	resp_error(c->out, "ERR invalid expire time in '%s' command",
@@ -22,7 +24,7 @@ static bool from_now(struct call *c, enum time_unit unit, int64_t *ms)
 {
 	if (unit != TIME_SECONDS && unit != TIME_MS)
 		return true;
-	return !__builtin_add_overflow(*ms, (int64_t)txn_ttl_start(c->txn), ms);
+	return !ckd_add(ms, *ms, (int64_t)txn_ttl_start(c->txn));
 }
 
 bool call_moment(struct call *c, size_t i, enum time_unit unit,
@@ -32,7 +34,7 @@ bool call_moment(struct call *c, size_t i, enum time_unit unit,
 
 	if (!call_int(c, i, &value))
 		return false;
-	if ((is_seconds(unit) && __builtin_mul_overflow(value, 1000, &value)) ||
+	if ((is_seconds(unit) && ckd_mul(&value, value, 1000)) ||
 	    !from_now(c, unit, &value)) {
 		invalid_expire_time(c);
 		return false;
@@ -48,8 +50,7 @@ bool call_expiry(struct call *c, size_t i, enum time_unit unit,
 
 	if (!call_int(c, i, &value))
 		return false;
-	if (value <= 0 ||
-	    (is_seconds(unit) && __builtin_mul_overflow(value, 1000, &value)) ||
+	if (value <= 0 || (is_seconds(unit) && ckd_mul(&value, value, 1000)) ||
 	    !from_now(c, unit, &value)) {
 		invalid_expire_time(c);
 		return false;

@@ -8,6 +8,7 @@
 #include "proto/resp/families.h"
 #include "txn/pace.h"
 
+#include <stdckdint.h>
 #include <sys/param.h>
 
 /* Bytes between two calls of txn_pace(). */
@@ -20,7 +21,7 @@ bool call_bit_offset(struct call *c, struct slice word, unsigned width,
 	int64_t n;
 
 	if (int_from_text(slice_from(word, scaled), &n) && n >= 0 &&
-	    !__builtin_mul_overflow(n, scaled ? width : 1, offset) &&
+	    !ckd_mul(offset, n, scaled ? width : 1) &&
 	    *offset / 8 < KV_VALUE_MAX)
 		return true;
 	resp_error(c->out, "ERR bit offset is not an integer or out of range");

@@ -7,6 +7,7 @@
 #include "types/map.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 static bool open_hash(struct call *c, struct collection *h)
 {
@@ -144,7 +145,7 @@ static void cmd_hincrby(struct call *c)
 		resp_error(c->out, "ERR hash value is not an integer");
 		return;
 	}
-	if (__builtin_add_overflow(value, by, &value)) {
+	if (ckd_add(&value, value, by)) {
 		resp_error(c->out, "ERR increment or decrement would overflow");
 		return;
 	}
