@@ -16,6 +16,7 @@
 #include <dirent.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <time.h>
@@ -82,7 +83,7 @@ static void catch_signals(void)
 	struct sigaction was,
 		action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
 
-	for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++)
+	for (size_t i = 0; i < countof(ends); i++)
 		if (sigaction(ends[i], NULL, &was) == 0 &&
 		    was.sa_handler != SIG_IGN)
 			sigaction(ends[i], &action, NULL);

@@ -14,6 +14,7 @@
 
 #include <bsd/stdlib.h>
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -308,7 +309,7 @@ static int find_command(int argc, char **argv, const struct command **command)
 	*command = &tour;
 	if (argc < 2 || argv[1][0] == '-')
 		return 0;
-	for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
+	for (size_t i = 0; i < countof(commands); i++) {
 		if (strcmp(argv[1], commands[i].name) == 0) {
 			*command = &commands[i];
 			return 0;

@@ -7,6 +7,7 @@
 #include "cli/program.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* ---- filling, measuring, printing: the same for all commands ---- */
@@ -310,7 +311,7 @@ int bench_tour(struct bench *b, struct out *out)
 	int r = bench_fill(b, 0, b->plan.keys), cleared;
 
 	report_init(&report, &b->target);
-	for (size_t i = 0; i < sizeof(stops) / sizeof(*stops); i++)
+	for (size_t i = 0; i < countof(stops); i++)
 		for (size_t c = 0; r == 0 && c < 2 && goes_on(&report); c++)
 			r = visit(b, &stops[i], crowds[c], &report);
 	if (r == 0 && report.nsteps > 0)

@@ -12,6 +12,7 @@
 #include "cluster/order.h"
 #include "cluster/status.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,7 +74,7 @@ static const struct command {
 	{"repair", cluster_repair, OPERAND_ONE, false, false},
 };
 
-#define NCOMMANDS (sizeof(commands) / sizeof(*commands))
+#define NCOMMANDS countof(commands)
 
 static int find_command(int argc, char **argv, const struct command **command)
 {

@@ -21,6 +21,7 @@
 
 #include <openssl/sha.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <sys/file.h>
 #include <sys/param.h>
 #include <sys/stat.h>
@@ -211,7 +212,7 @@ static int prepare_users(struct deployment *d, struct folder *top)
 
 	if (d->users.len != 0)
 		return 0;
-	for (size_t i = 0; r == 0 && i < sizeof(users) / sizeof(*users); i++) {
+	for (size_t i = 0; r == 0 && i < countof(users); i++) {
 		unsigned char hash[SHA256_DIGEST_LENGTH] = {0};
 		struct buf text = {0};
 		struct slice token;

@@ -10,6 +10,7 @@
 
 #include <bsd/stdlib.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #define USAGE                                                                  \
@@ -42,7 +43,7 @@ static const struct command {
 	{"disk", crashtest_disk}, {"verify", crashtest_verify},
 };
 
-#define NCOMMANDS (sizeof(commands) / sizeof(*commands))
+#define NCOMMANDS countof(commands)
 
 static int take_mode(void *context, const char *name)
 {

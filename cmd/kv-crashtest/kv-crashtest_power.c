@@ -10,6 +10,7 @@
 #include "cli/progress.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 /* The two stores, in the order of the report. */
 static const struct part {
@@ -20,7 +21,7 @@ static const struct part {
 	{power_explore, "alone"},
 	{power_explore_log, "replicated"},
 };
-#define PARTS (sizeof(parts) / sizeof(*parts))
+#define PARTS countof(parts)
 
 /* A script has at least this many states. Fewer are a sample of them. */
 #define SCRIPT_STATES 100000u

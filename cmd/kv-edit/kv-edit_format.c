@@ -7,6 +7,7 @@
 #include "proto/json/json_read.h"
 #include "search/text/json_scan.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 const char *format_extension(struct slice key, struct slice value)
@@ -22,7 +23,7 @@ const char *format_extension(struct slice key, struct slice value)
 		return ".bin";
 	if (json_scan_valid(value))
 		return ".json";
-	for (size_t i = 0; i < sizeof(known) / sizeof(*known); i++) {
+	for (size_t i = 0; i < countof(known); i++) {
 		struct slice end = slice_str(known[i]);
 
 		if (key.len >= end.len &&

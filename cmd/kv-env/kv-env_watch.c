@@ -11,6 +11,7 @@
 #include "cli/reaper.h"
 #include "cli/terminal.h"
 
+#include <stdcountof.h>
 #include <sys/wait.h>
 #include <termios.h>
 
@@ -136,7 +137,7 @@ int supervise(const struct supervision *s)
 
 	environment_report(s->environment, 0);
 	sigemptyset(&v.signals);
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+	for (size_t i = 0; i < countof(signals); i++)
 		sigaddset(&v.signals, signals[i]);
 	sigprocmask(SIG_BLOCK, &v.signals, &v.mask);
 	do

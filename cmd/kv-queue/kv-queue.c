@@ -17,6 +17,7 @@
 #include "txn/name.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 
 #define USAGE                                                                 \
 	"usage: kv-queue add [options] PREFIX VALUE\n"                        \
@@ -155,8 +156,7 @@ static const struct subcommand {
 
 static const struct subcommand *find_command(const char *name)
 {
-	for (size_t i = 0;
-	     name != NULL && i < sizeof(commands) / sizeof(*commands); i++)
+	for (size_t i = 0; name != NULL && i < countof(commands); i++)
 		if (strcmp(name, commands[i].name) == 0)
 			return &commands[i];
 	return NULL;

@@ -15,6 +15,7 @@
 #include "ops/job_result.h"
 #include "txn/name.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define LEASE_MS 10000U
@@ -178,7 +179,7 @@ static int compare(struct selection *s, const struct change *jobs, size_t n)
 		if (!s->candidates[i].is_known)
 			hash_index_add(&s->index, (uint32_t)digest.low64, i);
 	}
-	for (size_t i = 0; r == 0 && i < sizeof(order) / sizeof(*order); i++)
+	for (size_t i = 0; r == 0 && i < countof(order); i++)
 		r = read_all(s, order[i], note_job);
 	if (r == 0 && q->results.len != 0)
 		r = read_all(s, q->results, note_result);

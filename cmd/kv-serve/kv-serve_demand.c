@@ -14,6 +14,7 @@
 #include "store/store.h"
 
 #include <grp.h>
+#include <stdcountof.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -72,7 +73,7 @@ static void shed_limits(int dir)
 	};
 	struct rlimit limit;
 
-	for (size_t i = 0; i < sizeof(resources) / sizeof(*resources); i++) {
+	for (size_t i = 0; i < countof(resources); i++) {
 		if (getrlimit(resources[i], &limit) != 0)
 			continue;
 		limit.rlim_cur = limit.rlim_max;

@@ -13,6 +13,7 @@
 
 #include <bsd/stdlib.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -302,7 +303,7 @@ static int take_sync_thread(void *context, const char *text)
 		{"always", COMMITTER_THREAD},
 	};
 
-	for (size_t i = 0; i < sizeof(modes) / sizeof(*modes); i++) {
+	for (size_t i = 0; i < countof(modes); i++) {
 		if (strcmp(text, modes[i].name) == 0) {
 			o->server.sync_mode = modes[i].mode;
 			return 0;

@@ -7,6 +7,7 @@
 #include "cluster/status.h"
 
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -167,7 +168,7 @@ static void find_problems(struct digest *d, const struct node_digest *nd)
 	bool is_server = line_text(nd->info, "uptime_seconds").len != 0;
 
 	/* Without a server, this program has opened it read-only. */
-	for (size_t i = !is_server; i < sizeof(signs) / sizeof(*signs); i++)
+	for (size_t i = !is_server; i < countof(signs); i++)
 		if (line_number(nd->info, signs[i].flag) != 0)
 			add_problem(d, nd, signs[i].what,
 				    line_text(nd->info, signs[i].detail));
@@ -201,7 +202,7 @@ static struct slice name_of(const struct nodes *nodes, const struct node *node)
 	struct slice tcp = line_text(&node->now.info, "tcp_address");
 	struct slice dir = line_text(&node->now.info, "dir");
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (names[i] != NULL && names[i][0] != '\0')
 			return slice_str(names[i]);
 	if (tcp.len + dir.len == 0)

@@ -6,6 +6,7 @@
 #include "cli/records.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 static void put_text(struct buf *out, const char *name, const char *text)
@@ -27,7 +28,7 @@ static void put_latency(struct buf *out, const struct digest *d,
 
 	buf_printf(out, "\"count\":%" PRIu64 ",\"per_second\":%.1f", l->count,
 		   l->per_second);
-	for (size_t i = 0; i < sizeof(quantiles) / sizeof(*quantiles); i++) {
+	for (size_t i = 0; i < countof(quantiles); i++) {
 		uint64_t us = digest_quantile_us(d, l, quantiles[i].q);
 
 		buf_printf(out, ",\"%s_ms\":", quantiles[i].name);
@@ -68,7 +69,7 @@ static void put_node(struct buf *out, const struct digest *d,
 		return;
 	put_text(out, "role", node->role);
 	put_text(out, "release", node->release);
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
+	for (size_t i = 0; i < countof(numbers); i++)
 		if (line_text(node->info, numbers[i]).len != 0)
 			buf_printf(
 				out, ",\"%s\":%" PRIu64, numbers[i],

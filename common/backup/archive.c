@@ -7,6 +7,7 @@
 #include "base/err.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -48,7 +49,7 @@ static void note_name(void *arg, const char *name)
 	if (strspn(name, "0123456789") != NUMBER_DIGITS ||
 	    dot != name + NUMBER_DIGITS)
 		return;
-	for (unsigned i = 0; i < sizeof(suffixes) / sizeof(*suffixes); i++) {
+	for (unsigned i = 0; i < countof(suffixes); i++) {
 		struct archive_member m = {strtoull(name, NULL, 10), i};
 		size_t len = strlen(suffixes[i]);
 

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -24,7 +25,7 @@ static const struct {
 #undef ERR_ROW
 };
 
-#define NRESULTS (sizeof(results) / sizeof(results[0]))
+#define NRESULTS countof(results)
 
 /* The rows stand in the order of their codes, 0, -1, -2, ... */
 static size_t result_row(int code)
@@ -69,7 +70,7 @@ static const char *const cause_names[] = {
 	[CAUSE_NEEDS_SCAN] = "needs_scan",
 };
 
-#define NCAUSES (sizeof(cause_names) / sizeof(*cause_names))
+#define NCAUSES countof(cause_names)
 
 const char *cause_name(enum cause cause)
 {

@@ -9,6 +9,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdbool.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -129,7 +130,7 @@ static uint64_t take_unit(const char **at)
 	len = (size_t)(*at - word);
 	if (len > 3 && tolower((unsigned char)word[len - 1]) == 's')
 		len--;
-	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++)
+	for (size_t i = 0; i < countof(units); i++)
 		if (strlen(units[i].name) == len &&
 		    strncasecmp(word, units[i].name, len) == 0)
 			return units[i].ms;

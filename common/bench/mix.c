@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/parse.h"
 
+#include <stdcountof.h>
 #include <strings.h>
 
 #define WEIGHT_MAX 1000000
@@ -126,7 +127,7 @@ void mix_write(struct buf *out, const struct bench_mix *mix)
 
 int mix_workload(struct bench_mix *mix, enum bench_dist *dist, const char *name)
 {
-	for (size_t i = 0; i < sizeof(workloads) / sizeof(*workloads); i++) {
+	for (size_t i = 0; i < countof(workloads); i++) {
 		if (strcasecmp(name, workloads[i].name) == 0) {
 			*dist = workloads[i].dist;
 			return mix_parse(mix, workloads[i].mix);

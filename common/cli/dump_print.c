@@ -20,6 +20,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -195,7 +196,7 @@ void print_commands_begin(struct printer *p)
 	struct sigaction old;
 
 	p->out.piece = cut_within_command;
-	for (size_t i = 0; i < sizeof(fatal) / sizeof(*fatal); i++)
+	for (size_t i = 0; i < countof(fatal); i++)
 		if (sigaction(fatal[i], NULL, &old) == 0 &&
 		    old.sa_handler != SIG_IGN)
 			sigaction(fatal[i], &action, NULL);

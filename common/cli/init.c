@@ -10,6 +10,7 @@
 
 #include <signal.h>
 #include <stdbool.h>
+#include <stdcountof.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,7 +28,7 @@ void init_without_children(void)
 	if (getpid() != 1)
 		return;
 	(void)signal(SIGCHLD, SIG_IGN);
-	for (size_t i = 0; i < sizeof(fatal) / sizeof(*fatal); i++)
+	for (size_t i = 0; i < countof(fatal); i++)
 		if (signal(fatal[i], on_signal) == SIG_IGN)
 			(void)signal(fatal[i], SIG_IGN);
 }

@@ -29,6 +29,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/prctl.h>
@@ -718,7 +719,7 @@ static void block_signals(struct foreground *f)
 				      SIGTERM, SIGUSR1, SIGUSR2, SIGALRM};
 
 	sigemptyset(&f->signals);
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+	for (size_t i = 0; i < countof(signals); i++)
 		sigaddset(&f->signals, signals[i]);
 	sigprocmask(SIG_BLOCK, &f->signals, &f->mask);
 }

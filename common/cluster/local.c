@@ -23,6 +23,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -45,7 +46,7 @@ const char *local_mode_name(enum local_mode mode)
 
 bool local_mode_parse(const char *name, enum local_mode *mode)
 {
-	for (size_t i = 0; i < sizeof(mode_names) / sizeof(*mode_names); i++) {
+	for (size_t i = 0; i < countof(mode_names); i++) {
 		if (strcmp(name, mode_names[i]) == 0) {
 			*mode = (enum local_mode)i;
 			return true;
@@ -238,7 +239,7 @@ int local_add_option(struct buf *options, const char *option)
 			       "invalid --option '%s': expected one long "
 			       "option of kv-serve, such as --max-memory=1G",
 			       option);
-	for (size_t i = 0; i < sizeof(own) / sizeof(*own); i++)
+	for (size_t i = 0; i < countof(own); i++)
 		if (slice_eq(slice_of(option + 2, name - 2), slice_str(own[i])))
 			return err_set(KV_EUSAGE,
 				       "--%s cannot be passed to the nodes",
@@ -267,7 +268,7 @@ int local_destroy(const struct local *l)
 
 	for (unsigned i = 0; r == 0 && i < l->nodes.n; i++)
 		r = remove_named(l->dir, l->nodes.list[i].name);
-	for (size_t i = 0; r == 0 && i < sizeof(files) / sizeof(*files); i++)
+	for (size_t i = 0; r == 0 && i < countof(files); i++)
 		r = remove_named(l->dir, files[i]);
 	return r;
 }

@@ -12,6 +12,7 @@
 
 #include <bsd/string.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -64,7 +65,7 @@ static void take_texts(struct node_status *node, const struct info_line *line)
 		{"node_id", offsetof(struct node_status, id), STATUS_ID_MAX},
 	};
 
-	for (size_t i = 0; i < sizeof(texts) / sizeof(*texts); i++)
+	for (size_t i = 0; i < countof(texts); i++)
 		if (strcmp(line->name, texts[i].name) == 0)
 			take_text((char *)node + texts[i].offset, texts[i].size,
 				  line->text);
@@ -96,7 +97,7 @@ static void take_line(struct node_status *node, const struct info_line *line)
 		 offsetof(struct node_status, expiry.ca)},
 	};
 
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
+	for (size_t i = 0; i < countof(numbers); i++)
 		if (strcmp(line->name, numbers[i].name) == 0)
 			*(uint64_t *)(void *)((char *)node +
 					      numbers[i].offset) =

@@ -9,6 +9,7 @@
 #include <fnmatch.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -47,7 +48,7 @@ bool fs_is_volume_entry(const char *name)
 		".DS_Store", ".fseventsd", ".Spotlight-V100", ".Trashes",
 		".TemporaryItems", "System Volume Information", "$RECYCLE.BIN"};
 
-	for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
+	for (size_t i = 0; i < countof(patterns); i++)
 		if (fnmatch(patterns[i], name, 0) == 0)
 			return true;
 	return false;

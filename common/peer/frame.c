@@ -5,6 +5,8 @@
 
 #include "base/bytes.h"
 
+#include <stdcountof.h>
+
 /* Bytes of each number, and whether there is a body. */
 static const struct form {
 	unsigned char widths[FRAME_NUMBERS + 1]; /* ended by 0 */
@@ -60,7 +62,7 @@ bool frame_read(struct slice bytes, struct frame *f)
 	size_t kind = bytes.len != 0 ? (unsigned char)bytes.data[0] : 0, at = 1;
 	const struct form *form;
 
-	if (kind >= sizeof(forms) / sizeof(*forms) || !forms[kind].known)
+	if (kind >= countof(forms) || !forms[kind].known)
 		return false;
 	form = &forms[kind];
 	f->kind = (enum frame_kind)kind;

@@ -17,6 +17,7 @@
 #include "base/err.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 
 #define FLAG_REFUSED 1u
 #define FLAG_HANDOVER 2u
@@ -63,7 +64,7 @@ void raft_wire_put(struct buf *out, const struct raft_message *m)
 	buf_append_char(out, (char)flags);
 	buf_append_char(out, (char)m->nspans);
 	buf_append_char(out, (char)m->nchanges);
-	for (unsigned i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
+	for (unsigned i = 0; i < countof(numbers); i++)
 		put_u64(out, numbers[i]);
 	for (unsigned i = 0; i < m->nspans; i++) {
 		put_u64(out, m->spans[i].first);

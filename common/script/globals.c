@@ -8,6 +8,7 @@
 
 #include <lualib.h>
 #include <math.h>
+#include <stdcountof.h>
 
 /* The matcher recurses for each quantifier and parenthesis, without a limit of
  * its own. */
@@ -78,7 +79,7 @@ static bool is_offered(const char *name)
 		"xpcall",
 	};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(name, names[i]) == 0)
 			return true;
 	return false;

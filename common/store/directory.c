@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -134,7 +135,7 @@ bool store_owns_file(const char *name)
 		return false;
 	memcpy(whole, name, len);
 	whole[len] = '\0';
-	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+	for (size_t i = 0; i < countof(own); i++)
 		if (strcmp(whole, own[i]) == 0)
 			return true;
 	for (unsigned i = 0; i < COPY_KINDS; i++)
@@ -181,7 +182,7 @@ static void look_at(void *arg, const char *name)
 		      strcmp(name, "kv.raft") == 0 ||
 		      strcmp(name, "kv.pulse") == 0;
 	c->is_front_end = c->is_front_end || strcmp(name, FRONT_END_MARK) == 0;
-	for (size_t i = 0; i < sizeof(beside) / sizeof(beside[0]); i++)
+	for (size_t i = 0; i < countof(beside); i++)
 		if (strcmp(name, beside[i]) == 0)
 			return;
 	if (store_owns_file(name) || strncmp(name, "damaged-", 8) == 0 ||

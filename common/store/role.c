@@ -4,6 +4,7 @@
 #include "store/role.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 
 #define NO UPKEEP_NONE
 #define PLACE UPKEEP_IN_PLACE
@@ -27,6 +28,6 @@ static const struct duties table[] = {
 
 const struct duties *role_duties(enum store_role role)
 {
-	assert(role < sizeof(table) / sizeof(*table));
+	assert(role < countof(table));
 	return &table[role];
 }

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "txn/txn.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* ---- requests: one allocation, which a first pass measures ---- */
@@ -54,7 +55,7 @@ static void copy_slices(struct copier *c, struct clone *clone)
 	};
 
 	c->used = c->raw.len;
-	for (size_t i = 0; i < sizeof(all) / sizeof(struct slice *); i++)
+	for (size_t i = 0; i < countof(all); i++)
 		copy_bytes(c, all[i]);
 	for (size_t i = 0; i < req->nkeys; i++)
 		copy_bytes(c, &req->keys[i]);

@@ -8,6 +8,8 @@
 
 #include "txn/request.h"
 
+#include <stdcountof.h>
+
 #define OPERATORS "=!<>~"
 
 /* The offset of the first byte that is in the set, or the length. */
@@ -67,7 +69,7 @@ static enum where_op take_operator(struct slice *rest)
 		     {"<=", WHERE_LE}, {">=", WHERE_GE},  {"<", WHERE_LT},
 		     {">", WHERE_GT},  {"~", WHERE_LIKE}, {"!~", WHERE_UNLIKE}};
 
-	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++)
+	for (size_t i = 0; i < countof(table); i++)
 		if (accept(rest, table[i].token))
 			return table[i].op;
 	return WHERE_EXISTS;

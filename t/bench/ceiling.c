@@ -16,6 +16,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -105,7 +106,7 @@ static void take(struct server *s)
 
 	if (fd < 0)
 		return;
-	if ((size_t)fd >= sizeof(s->rest) / sizeof(*s->rest)) {
+	if ((size_t)fd >= countof(s->rest)) {
 		close(fd);
 		return;
 	}

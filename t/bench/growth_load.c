@@ -25,6 +25,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdbool.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -309,7 +310,7 @@ int main(int argc, char **argv)
 		return write_records(false, argv + 2);
 	if ((argc == 6 || argc == 7) && strcmp(argv[1], "resp") == 0)
 		return write_records(true, argv + 2);
-	for (size_t i = 0; argc == 6 && i < sizeof(kinds) / sizeof(*kinds); i++)
+	for (size_t i = 0; argc == 6 && i < countof(kinds); i++)
 		if (strcmp(argv[1], kinds[i]) == 0)
 			return run_clients(argv[1], argv + 2);
 	errx(2, "usage: see t/bench/growth_load.c");

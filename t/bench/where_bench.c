@@ -13,6 +13,7 @@
 #include "txn/vector.h"
 
 #include <math.h>
+#include <stdcountof.h>
 
 #define BATCH 1000u
 #define RECORD_MAX 320u
@@ -264,7 +265,7 @@ static void measure_filters(void)
 					  .nwhere = 1});
 	printf("%-20s %7s %9s %9s %9s %9s %7s\n", "us", "hits", "kv", "scan",
 	       "index", "scan/kv", "kv/index");
-	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		compare(&rows[i]);
 	puts("bars, for equality and range: scan/kv >= 30, kv/index <= 2");
 	sqlite3_close(db);

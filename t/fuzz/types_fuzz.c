@@ -17,6 +17,7 @@
 #include "store/store.h"
 #include "types/collection.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -85,7 +86,7 @@ static const char *const words[] = {
 	"full",
 };
 
-#define WORDS (sizeof(words) / sizeof(*words))
+#define WORDS countof(words)
 
 static void demand(bool condition)
 {
@@ -188,7 +189,7 @@ static int check_counts(struct txn_call *call, struct txn *t, struct buf *out)
 
 	(void)call;
 	(void)out;
-	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++) {
+	for (size_t i = 0; i < countof(keys); i++) {
 		if (!txn_get_any(t, slice_str(keys[i]), &head) || !head.typed)
 			continue;
 		demand(collection_of(&c, t, &head));

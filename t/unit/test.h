@@ -15,6 +15,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdbool.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -120,12 +121,11 @@ static int test_main(const struct test *tests, int n, int argc, char **argv)
 #define T(function) {.name = #function, .run = function}
 #define T_FULL(function) {.name = #function, .run = function, .full_only = true}
 
-#define TEST_MAIN(...)                                                         \
-	int main(int argc, char **argv)                                        \
-	{                                                                      \
-		static const struct test tests[] = {__VA_ARGS__};              \
-		return test_main(tests, (int)(sizeof(tests) / sizeof(*tests)), \
-				 argc, argv);                                  \
+#define TEST_MAIN(...)                                                    \
+	int main(int argc, char **argv)                                   \
+	{                                                                 \
+		static const struct test tests[] = {__VA_ARGS__};         \
+		return test_main(tests, (int)countof(tests), argc, argv); \
 	}
 
 #endif

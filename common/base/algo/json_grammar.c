@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 
+#include <stdcountof.h>
 #include <utf8proc.h>
 
 #define REPLACEMENT 0xfffd
@@ -221,7 +222,7 @@ const char *json_skip_literal(const char *at, const char *end,
 	static const char *const words[] = {"true", "false",	"null",
 					    "NaN",  "Infinity", "-Infinity"};
 	struct slice rest = slice_of(at, (size_t)(end - at));
-	size_t n = strict != NULL ? 3 : sizeof(words) / sizeof(*words);
+	size_t n = strict != NULL ? 3 : countof(words);
 	bool has_sign = is_at(at, end, '-');
 
 	if (is_digit(at + has_sign, end))

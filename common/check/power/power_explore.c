@@ -6,6 +6,7 @@
 #include "check/power/power_explore.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 /* Recoveries that are cut themselves, and made to fail, at each of their
@@ -372,7 +373,7 @@ static void run_faults(struct explorer *ex)
 	};
 	unsigned stride = ex->options->skip + 1;
 
-	for (size_t k = 0; k < sizeof(kinds) / sizeof(*kinds); k++) {
+	for (size_t k = 0; k < countof(kinds); k++) {
 		struct simfs_fault fault = kinds[k].fault;
 		bool fired = true;
 

@@ -12,6 +12,7 @@
 #include "txn/vector.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 
 #define CALL_MS 10000u
 
@@ -93,7 +94,7 @@ static int code_of(struct slice error)
 		{"DAMAGED ", KV_EDAMAGED},
 	};
 
-	for (size_t i = 0; i < sizeof(codes) / sizeof(*codes); i++)
+	for (size_t i = 0; i < countof(codes); i++)
 		if (slice_has_prefix(error, slice_str(codes[i].word)))
 			return codes[i].code;
 	return KV_EDATA;

@@ -13,6 +13,7 @@
 #include "script/support.h"
 #include "txn/typed.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define KEY "hash:0"
@@ -65,8 +66,7 @@ static void ask_long(struct sim_run *run)
 		(const char *[]){"COPY", COPY, KEY, "REPLACE", NULL},
 		(const char *[]){"HVALS", KEY, NULL},
 	};
-	uint64_t which =
-		sim_run_draw(run, sizeof(commands) / sizeof(*commands));
+	uint64_t which = sim_run_draw(run, countof(commands));
 	unsigned node = sim_any_node(run);
 
 	for (unsigned i = 0; i < FIELDS; i++) {
@@ -97,8 +97,7 @@ void sim_collections_step(struct sim_run *run)
 	if (sim_run_draw(run, 2) == 0 || !built_with_lua)
 		ask_long(run);
 	else
-		ask(run, choices[sim_run_draw(run, sizeof(choices) /
-							   sizeof(*choices))]);
+		ask(run, choices[sim_run_draw(run, countof(choices))]);
 }
 
 bool sim_collections_finish(struct sim_run *run)

@@ -16,6 +16,7 @@
 #include "store/write/write.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -65,7 +66,7 @@ static const struct sim_weather weathers[] = {
 	 .reorder = true},
 };
 
-#define NWEATHERS (sizeof(weathers) / sizeof(*weathers))
+#define NWEATHERS countof(weathers)
 
 /* ---- nodes ---- */
 

@@ -13,6 +13,7 @@
 #include "script/support.h"
 #include "txn/vector.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define WORDS_MAX 8u
@@ -110,9 +111,8 @@ static void send_one(struct sim_run *run, struct sim_pipeline *p, bool writes)
 
 static void reconnect(struct sim_run *run, struct sim_pipeline *p)
 {
-	size_t n = run->masterless
-			   ? MASTERLESS_KINDS
-			   : sizeof(kinds) / sizeof(*kinds) - !built_with_lua;
+	size_t n = run->masterless ? MASTERLESS_KINDS
+				   : countof(kinds) - !built_with_lua;
 
 	if (p->id != 0)
 		sim_disconnect(run->net, p->node, p->id);

@@ -8,6 +8,7 @@
 #include "cli/env/env_names.h"
 
 #include <fnmatch.h>
+#include <stdcountof.h>
 
 /* clang-format off */
 static const char *const protected_names[] = {
@@ -99,7 +100,7 @@ bool env_pattern_is_valid(const char *name)
 
 bool env_name_is_protected(const char *name)
 {
-	const size_t count = sizeof(protected_names) / sizeof(*protected_names);
+	const size_t count = countof(protected_names);
 
 	for (size_t i = 0; i < count; i++)
 		if (fnmatch(protected_names[i], name, 0) == 0)

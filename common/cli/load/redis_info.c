@@ -8,6 +8,7 @@
 #include "txn/database.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <xxhash.h>
 
 /* ---- the text ---- */
@@ -177,7 +178,7 @@ static bool may_write(struct slice line)
 	while (name.len < line.len && line.data[name.len] != ':' &&
 	       line.data[name.len] != '|')
 		name.len++;
-	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
+	for (size_t i = 0; i < countof(harmless); i++)
 		if (slice_eq(name, slice_str(harmless[i])))
 			return false;
 	return true;

@@ -14,6 +14,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -87,7 +88,7 @@ static bool is_temporary(const struct resp_reply *reply)
 		"LOADING",  "BUSY",	  "CLUSTERDOWN",
 		"TRYAGAIN", "MASTERDOWN", "ERR max number of clients"};
 
-	for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+	for (size_t i = 0; i < countof(prefixes); i++)
 		if (redis_is_error(reply, prefixes[i]))
 			return true;
 	return false;

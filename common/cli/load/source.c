@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <strings.h>
 #include <sys/mman.h>
@@ -284,7 +285,7 @@ bool is_column_name(struct slice s)
 		"color",    "department", "employee",  "question",
 		"answer"};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (slice_is_word(s, names[i]))
 			return true;
 	return false;

@@ -10,6 +10,7 @@
 #define LIBBSD_OPENBSD_VIS /* no call here differs; the header insists */
 #include <bsd/vis.h>
 #include <ctype.h>
+#include <stdcountof.h>
 
 /* Only so much of the input is checked for a wrong encoding. */
 #define INSPECTED_BYTES (1u << 20)
@@ -118,7 +119,7 @@ static bool is_change(const struct change *c)
 	    (digits != c->key.len &&
 	     !slice_eq(slice_from(c->key, digits), slice_str("+"))))
 		return false;
-	for (size_t i = 0; i < sizeof(events) / sizeof(events[0]); i++)
+	for (size_t i = 0; i < countof(events); i++)
 		if (slice_has_prefix(c->value, slice_str(events[i])))
 			return true;
 	return false;

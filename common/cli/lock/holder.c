@@ -16,6 +16,7 @@
 
 #include <inttypes.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <strings.h>
 #include <sys/param.h>
 
@@ -68,7 +69,7 @@ static int take_drain(void *context, const char *text)
 	};
 	const char *name = strncasecmp(text, "SIG", 3) == 0 ? text + 3 : text;
 
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+	for (size_t i = 0; i < countof(signals); i++)
 		if (strcasecmp(name, signals[i].name) == 0) {
 			h->each.drain_signal = signals[i].number;
 			h->each.has_drain = true;

@@ -23,6 +23,7 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/socket.h>
@@ -550,7 +551,7 @@ void run_signals(sigset_t *set)
 				      SIGQUIT, SIGUSR1, SIGUSR2};
 
 	sigemptyset(set);
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+	for (size_t i = 0; i < countof(signals); i++)
 		sigaddset(set, signals[i]);
 }
 

@@ -11,6 +11,7 @@
 
 #include "cli/reaper.h"
 
+#include <stdcountof.h>
 #include <sys/wait.h>
 
 /* Those that would end us; with SIGCHLD. */
@@ -21,7 +22,7 @@ static void choose_signals(sigset_t *set)
 
 	sigemptyset(set);
 	sigaddset(set, SIGCHLD);
-	for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++)
+	for (size_t i = 0; i < countof(ends); i++)
 		if (sigaction(ends[i], NULL, &now) == 0 &&
 		    now.sa_handler != SIG_IGN)
 			sigaddset(set, ends[i]);

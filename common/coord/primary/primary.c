@@ -9,6 +9,7 @@
 #include "store/directory.h"
 #include "txn/txn.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -626,8 +627,7 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
 		primary_send_sign_of_life(p);
 	else if (f.kind == FRAME_RAFT)
 		primary_receive_message(p, frame);
-	else if (f.kind < sizeof(takers) / sizeof(*takers) &&
-		 takers[f.kind] != NULL)
+	else if (f.kind < countof(takers) && takers[f.kind] != NULL)
 		takers[f.kind](p, &f);
 }
 

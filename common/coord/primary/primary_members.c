@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -426,7 +427,7 @@ static const char *choose_address(struct primary *p, const struct member *peer,
 		met != NULL ? met->member.address : NULL,
 		configured != NULL ? configured->address : NULL,
 	};
-	const unsigned n = sizeof(candidates) / sizeof(*candidates);
+	const unsigned n = countof(candidates);
 
 	if (primary_send(p, peer->id, &probe)) {
 		s->tries = 0;

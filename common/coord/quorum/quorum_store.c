@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -338,7 +339,7 @@ static uint64_t lowest_tag(const struct quorum *q, size_t bytes)
 	const struct quorum_op *op;
 	uint64_t lowest = 0;
 
-	for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++)
+	for (size_t i = 0; i < countof(states); i++)
 		TAILQ_FOREACH (op, &q->requests.ops[states[i]], next)
 			if (op->flags & QUORUM_FIRST_HAND &&
 			    op->pack.len > bytes &&

@@ -20,6 +20,7 @@
 #include "proto/protocol.h"
 #include "txn/rights.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -79,7 +80,7 @@ static bool looks_like_http(struct slice line)
 {
 	static const char *const beginnings[] = {"POST ", "GET /", "Host:"};
 
-	for (size_t i = 0; i < sizeof(beginnings) / sizeof(*beginnings); i++)
+	for (size_t i = 0; i < countof(beginnings); i++)
 		if (line.len >= strlen(beginnings[i]) &&
 		    strncasecmp(line.data, beginnings[i],
 				strlen(beginnings[i])) == 0)

@@ -10,6 +10,7 @@
 #include "proto/json/json_vector.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #define KEY FIELD_BIT(FIELD_KEY)
 #define VALUE FIELD_BIT(FIELD_VALUE)
@@ -702,7 +703,7 @@ static const struct op_rule {
 	{OP("cluster_cut"), NODES, NODES, read_order, OP_CLUSTER, CLUSTER_CUT},
 };
 
-#define NRULES (sizeof(rules) / sizeof(*rules))
+#define NRULES countof(rules)
 
 struct slice json_op_name(const struct request *req)
 {

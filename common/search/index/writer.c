@@ -3,6 +3,7 @@
  */
 #include "search/index/writer.h"
 
+#include <stdcountof.h>
 #include <sys/param.h>
 
 enum { LENGTHS, AT, WORDS, SCALES, FLAGS, KEY_ENDS, KEYS };
@@ -308,7 +309,7 @@ static void append_extent(struct buf *b, const struct extent *x)
 				    x->record,	 x->checksum, x->words,
 				    x->left_out, x->first,    x->damaged};
 
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
+	for (size_t i = 0; i < countof(numbers); i++)
 		append_64(b, numbers[i]);
 }
 

@@ -6,12 +6,12 @@
 #include "search/text/notation.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #define CELL_MAX 64u
-#define COUNT(array) (sizeof(array) / sizeof(*(array)))
 
 /* A two-digit year from here to 68 may as well be in the last century. */
 #define SHORT_YEAR_MAX 2035
@@ -83,7 +83,7 @@ static const char *read_zone(const char *text, char room[8])
 		{"CST", "-0600"},  {"CDT", "-0500"}, {"MST", "-0700"},
 		{"MDT", "-0600"},  {"PST", "-0800"}, {"PDT", "-0700"}};
 
-	for (size_t i = 0; *text != '\0' && i < COUNT(zones); i++)
+	for (size_t i = 0; *text != '\0' && i < countof(zones); i++)
 		if (strcmp(text, zones[i][0]) == 0)
 			return zones[i][1];
 	if (strncmp(text, "GMT", 3) != 0 && strncmp(text, "UTC", 3) != 0)
@@ -102,7 +102,7 @@ static bool read_time(const char *text, char *iso, size_t size)
 	text += strspn(text, " ,T:");
 	text += strncmp(text, "at ", 3) == 0 ? 3 : 0;
 	/* The first two have AM or PM. */
-	for (size_t i = strpbrk(text, "Mm") != NULL ? 0 : 2; i < COUNT(times);
+	for (size_t i = strpbrk(text, "Mm") != NULL ? 0 : 2; i < countof(times);
 	     i++) {
 		struct tm tm = {0};
 		const char *rest = strptime(text, times[i], &tm);
@@ -185,8 +185,8 @@ enum date_reading date_parse(struct date_reader *r, struct slice cell,
 	if (isalpha((unsigned char)*text) &&
 	    (after = strptime(text, "%a", &unused)) != NULL)
 		text = after + strspn(after, ",. ");
-	for (size_t n = 0; n < COUNT(dates); n++) {
-		size_t i = (r->date + n) % COUNT(dates);
+	for (size_t n = 0; n < countof(dates); n++) {
+		size_t i = (r->date + n) % countof(dates);
 		const struct date_format *f = &dates[i];
 		bool is_second = day_first && f->formats[1] != NULL;
 

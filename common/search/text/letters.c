@@ -8,6 +8,7 @@
 
 #include "search/text/json_scan.h"
 
+#include <stdcountof.h>
 #include <utf8proc.h>
 
 /* Tables of ranges are sorted. */
@@ -15,7 +16,7 @@ struct range {
 	int32_t first, last;
 };
 
-#define IN(ranges, c) in_ranges(ranges, sizeof(ranges) / sizeof(*(ranges)), c)
+#define IN(ranges, c) in_ranges(ranges, countof(ranges), c)
 
 static bool in_ranges(const struct range *ranges, size_t n, int32_t c)
 {
@@ -305,7 +306,7 @@ static const char *ascii_spelling(int32_t c)
 
 	if (c < 0x00e6 || c > 0x0167)
 		return NULL;
-	for (size_t i = 0; i < sizeof(letters) / sizeof(*letters); i++)
+	for (size_t i = 0; i < countof(letters); i++)
 		if (letters[i].letter == c)
 			return letters[i].plain;
 	return NULL;

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 
+#include <stdcountof.h>
 #include <strings.h>
 
 #define NUMERAL_MAX 22u /* bytes; its key must not be cut in the index */
@@ -61,7 +62,7 @@ bool notation_is_placeholder(struct slice text)
 	if (text.len == 0 || is_digit(*text.data) ||
 	    (is_letter(*text.data) && (*text.data | 0x20) != 'n'))
 		return false;
-	for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		if (is_word(text, words[i]))
 			return true;
 	return false;
@@ -208,7 +209,7 @@ static bool is_calendar_name(struct slice word)
 		return false;
 	head = (uint32_t)(word.data[0] | word.data[1] << 8 |
 			  word.data[2] << 16 | 0x202020);
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if ((get_le32(names[i]) & 0xffffff) == head &&
 		    (word.len == 3 || word.len == strlen(names[i]) ||
 		     is_word(word, "sept")) &&

@@ -13,6 +13,7 @@
 #include <arpa/inet.h>
 #include <assert.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
@@ -453,7 +454,7 @@ enum http_start http_sniff(struct slice input)
 {
 	static const char *const starts[] = {"GET /", "HEAD /"};
 
-	for (size_t i = 0; i < sizeof(starts) / sizeof(*starts); i++) {
+	for (size_t i = 0; i < countof(starts); i++) {
 		if (slice_has_prefix(input, slice_str(starts[i])))
 			return HTTP_YES;
 		if (slice_has_prefix(slice_str(starts[i]), input))

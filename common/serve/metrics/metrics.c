@@ -18,6 +18,7 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -161,7 +162,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	at = add_memory(hub, at);
 	at = add_loop(hub, at);
 	at = add_disk(info, at);
-	assert(at <= sizeof(info->texts) / sizeof(*info->texts));
+	assert(at <= countof(info->texts));
 	more = *n < SERVER_INFO_LINES_MAX - at ? *n
 					       : SERVER_INFO_LINES_MAX - at;
 	if (more != 0)

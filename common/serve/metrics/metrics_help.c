@@ -3,6 +3,7 @@
  */
 #include "serve/metrics/metrics.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 static const struct {
@@ -173,7 +174,7 @@ static const struct {
 
 const char *metrics_help(const char *name)
 {
-	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		if (strcmp(fields[i].name, name) == 0)
 			return fields[i].help;
 	return NULL;

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -193,7 +194,7 @@ bool address_is_loopback(const char *address)
 {
 	static const char *const own[] = {"127.", "[::1]", "[::ffff:127."};
 
-	for (size_t i = 0; i < sizeof(own) / sizeof(*own); i++)
+	for (size_t i = 0; i < countof(own); i++)
 		if (strncmp(address, own[i], strlen(own[i])) == 0)
 			return true;
 	return false;

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 
+#include <stdcountof.h>
 #include <unistd.h>
 
 #define LATE_MS 1000u
@@ -14,7 +15,7 @@ static int adopt_sockets(struct tcp_listeners *t, const struct host_sockets *s)
 	int r = 0;
 
 	for (size_t i = 0; i < s->count; i++) {
-		if (r == 0 && t->count == sizeof(t->list) / sizeof(*t->list))
+		if (r == 0 && t->count == countof(t->list))
 			r = err_set(KV_ETOOBIG, "too many addresses");
 		if (r == 0)
 			r = listener_open_tcp(&t->list[t->count++], t->loop,

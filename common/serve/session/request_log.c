@@ -14,6 +14,7 @@
 
 #define LIBBSD_OPENBSD_VIS
 #include <bsd/vis.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #define SLOW_LINES_MAX 10u /* a second */
@@ -129,7 +130,7 @@ void slow_end(const struct timed *timed, size_t told)
 
 	if (took < hub->slow.limit_ns || !may_say_slow(&hub->slow, now))
 		return;
-	for (unsigned i = 1; i < sizeof(parts) / sizeof(*parts); i++)
+	for (unsigned i = 1; i < countof(parts); i++)
 		if (parts[i].ns > longest->ns)
 			longest = &parts[i];
 	say_slow(timed, told, took, longest->ns,

@@ -16,6 +16,7 @@
 #include "store/live/liveness.h"
 #include "store/secondary.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -252,7 +253,7 @@ static int mark_batch(struct store *s, uint64_t now)
 	size_t n = 0;
 	int r = 1;
 
-	while (n < sizeof(batch) / sizeof(*batch) &&
+	while (n < countof(batch) &&
 	       (r = merge_next(&s->demand->merge, &seg, &e)) == 1) {
 		uint64_t word = live_bit(seg->format, e.offset) / 64;
 

@@ -15,6 +15,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -597,7 +598,7 @@ static int parse_cursor(struct slice after, struct feed_position *p)
 	char text[FEED_CURSOR_MAX], again[FEED_CURSOR_MAX], *at = text;
 
 	snprintf(text, sizeof(text), "%.*s", (int)after.len, after.data);
-	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++) {
+	for (size_t i = 0; i < countof(fields); i++) {
 		*fields[i] = strtoull(at, &at, 16);
 		at += *at == '.';
 	}

@@ -8,6 +8,8 @@
 #include "backup/verify.h"
 #include "base/parse.h"
 
+#include <stdcountof.h>
+
 #define ALL UINT32_MAX
 #define MUCH (64u << 20)
 
@@ -273,7 +275,7 @@ static void times_are_read_in_their_usual_forms(void)
 	CHECK_INT(time_of("-2d"), 1000000 - 172800);
 	CHECK_INT(moment_parse("--at", "42.00000000000000ff", 0, &m), 0);
 	CHECK(m.kind == MOMENT_POSITION && m.value == 42);
-	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		CHECK_INT(moment_parse("--at", bad[i], 0, &m), KV_EUSAGE);
 }
 
@@ -290,7 +292,7 @@ static void a_capital_m_is_refused_where_it_may_mean_months(void)
 	struct moment m;
 	uint64_t ms;
 
-	for (size_t i = 0; i < sizeof(ambiguous) / sizeof(*ambiguous); i++) {
+	for (size_t i = 0; i < countof(ambiguous); i++) {
 		CHECK_INT(parse_duration("--keep", ambiguous[i], 0, 0, &ms),
 			  KV_EUSAGE);
 		CHECK(strstr(err_text(), "6min for minutes or 186d") != NULL);
@@ -298,7 +300,7 @@ static void a_capital_m_is_refused_where_it_may_mean_months(void)
 	CHECK_INT(moment_parse("--at", "6M ago", 0, &m), KV_EUSAGE);
 	CHECK_INT(moment_parse("--at", "-6M", 0, &m), KV_EUSAGE);
 	CHECK(strstr(err_text(), "6min") != NULL);
-	for (size_t i = 0; i < sizeof(clear) / sizeof(*clear); i++) {
+	for (size_t i = 0; i < countof(clear); i++) {
 		CHECK_INT(parse_duration("--keep", clear[i].text, 0, 0, &ms),
 			  0);
 		CHECK_INT(ms / 1000, clear[i].seconds);

@@ -6,6 +6,8 @@
 
 #include "backup/prune.h"
 
+#include <stdcountof.h>
+
 #define ALL UINT32_MAX
 #define MUCH (64u << 20)
 #define DAY_MS INT64_C(86400000)
@@ -376,7 +378,7 @@ static void one_wrong_clock_removes_nothing_young_and_pruning_goes_on(void)
 {
 	static const uint64_t ends[] = {11, 20, NEVER};
 
-	for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++) {
+	for (size_t i = 0; i < countof(ends); i++) {
 		keep_a_week(0, 365, ends[i]);
 		keep_a_week(0, -365, ends[i]);
 		keep_a_week(365, 0, ends[i]);

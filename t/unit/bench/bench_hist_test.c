@@ -10,6 +10,7 @@
 #include "test.h"
 
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static struct hist *fresh(void)
@@ -83,7 +84,7 @@ static void percentiles_are_those_of_the_sorted_list(void)
 		hist_record(h, all[i]);
 	}
 	qsort(all, N, sizeof(*all), by_value);
-	for (size_t i = 0; i < sizeof(percents) / sizeof(*percents); i++) {
+	for (size_t i = 0; i < countof(percents); i++) {
 		double rank = ceil((int)N * percents[i] / 100 - 1e-9);
 		uint64_t exact = all[(size_t)rank - 1];
 		uint64_t told = hist_percentile(h, percents[i]);
@@ -131,7 +132,7 @@ static void popularity_falls_as_zipf_says(void)
 		CHECK(rank < KEYS);
 		counts[rank]++;
 	}
-	for (size_t i = 0; i < sizeof(ranks) / sizeof(*ranks); i++) {
+	for (size_t i = 0; i < countof(ranks); i++) {
 		double expected = (int)DRAWS * pow(ranks[i] + 1, -0.99) / sum;
 
 		/* Six standard deviations. */
@@ -192,7 +193,7 @@ static void what_is_no_mix_is_refused(void)
 	};
 	struct bench_mix mix;
 
-	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		CHECK_INT(mix_parse(&mix, bad[i]), KV_EUSAGE);
 }
 

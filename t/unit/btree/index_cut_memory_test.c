@@ -5,6 +5,7 @@
 #include "index_model.h"
 #include "memory.h"
 
+#include <stdcountof.h>
 #include <unistd.h>
 
 static key_fn *const kinds[] = {
@@ -12,7 +13,7 @@ static key_fn *const kinds[] = {
 	prefix_breakers, mixed_lengths,		 around_the_inline_limit,
 	decimal,	 ascending_rows,	 zeros_of_any_length};
 
-#define KINDS (sizeof(kinds) / sizeof(*kinds))
+#define KINDS countof(kinds)
 #define NO_BOUND slice_of(NULL, 0)
 
 /* The model's pairs low <= i < high, and bounds that select them. */
@@ -235,7 +236,7 @@ static void cuts_and_pastes_keep_the_tree_low_and_dense(void)
 				       around_the_inline_limit};
 	static struct world w, piece;
 
-	for (size_t k = 0; k < sizeof(some) / sizeof(*some); k++) {
+	for (size_t k = 0; k < countof(some); k++) {
 		size_t nodes;
 		unsigned height;
 

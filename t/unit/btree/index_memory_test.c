@@ -5,6 +5,8 @@
 #include "index_model.h"
 #include "memory.h"
 
+#include <stdcountof.h>
+
 /* ---- memory ---- */
 
 static struct slice numbered(uint64_t i, bool is_binary, char *space)
@@ -249,7 +251,7 @@ static void a_put_without_memory_changes_nothing(void)
 		mixed_lengths, longest, around_the_inline_limit};
 	static struct world w;
 
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+	for (size_t i = 0; i < countof(kinds); i++) {
 		unsigned long failures = 0;
 
 		world_open(&w, kinds[i], 3 * i + 1);

@@ -5,6 +5,8 @@
  */
 #include "index_model.h"
 
+#include <stdcountof.h>
+
 static void agrees_with_a_sorted_array(key_fn *make, size_t operations)
 {
 	static struct world w;
@@ -104,7 +106,7 @@ static void a_loaded_index_equals_one_of_puts(void)
 					binary};
 	static struct world w;
 
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+	for (size_t i = 0; i < countof(kinds); i++) {
 		world_open(&w, kinds[i], 77 + i);
 		churn(&w, 5000, 90);
 		reload(&w);
@@ -161,7 +163,7 @@ static void a_batch_of_lookups_says_what_single_ones_say(void)
 
 	world_open(&w, decimal, 5);
 	for (int round = 0; round < 3; round++) {
-		for (size_t s = 0; s < sizeof(sizes) / sizeof(*sizes); s++) {
+		for (size_t s = 0; s < countof(sizes); s++) {
 			for (size_t i = 0; i < sizes[s]; i++)
 				slices[i] = slice_of(
 					keys[i], decimal(&w.state, 0, keys[i]));

@@ -7,6 +7,7 @@
 #include "check/history/register.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static uint64_t rnd(uint64_t *state)
@@ -301,7 +302,7 @@ static void a_bad_line_is_refused(void)
 	};
 	struct history *h = history_new();
 
-	for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++)
+	for (size_t i = 0; i < countof(lines); i++)
 		if (history_read_line(h, slice_str(lines[i])) != KV_EDATA)
 			test_fail(__FILE__, __LINE__, "taken: %s", lines[i]);
 	CHECK_INT(history_count(h), 0);

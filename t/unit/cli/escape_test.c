@@ -4,6 +4,8 @@
 #include "cli/records.h"
 #include "test.h"
 
+#include <stdcountof.h>
+
 static void json_escapes_exactly_del_and_c1(void)
 {
 	static const char *const pieces[][2] = {
@@ -15,7 +17,7 @@ static void json_escapes_exactly_del_and_c1(void)
 		{"\xc3\x9b", "\xc3\x9b"},
 		{"\xe2\x80\x9c", "\xe2\x80\x9c"},
 	};
-	const size_t n = sizeof(pieces) / sizeof(*pieces);
+	const size_t n = countof(pieces);
 
 	/* Every sequence of up to five pieces, after text that must stay. */
 	for (size_t code = 0; code < n * n * n * n * n; code++) {

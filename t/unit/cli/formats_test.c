@@ -12,6 +12,7 @@
 #include "test.h"
 
 #include <pthread.h>
+#include <stdcountof.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -119,7 +120,7 @@ static void random_text(struct buf *b, size_t min, bool one_line)
 	static const char *const pieces[] = {
 		"a", "007", " ", ",", ";",  "\"", "'",	"\\",  "#",  "=", "$x",
 		"{", "]",   ":", "é", "上", "я",  "😀", "\\n", "\t", "\n"};
-	size_t n = sizeof(pieces) / sizeof(pieces[0]) - (one_line ? 2 : 0);
+	size_t n = countof(pieces) - (one_line ? 2 : 0);
 
 	for (size_t i = min + random_below(&seed, 12); i > 0; i--)
 		buf_append_str(b, pieces[random_below(&seed, n)]);

@@ -8,12 +8,12 @@
 #include "search/text/date.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
-#define PICK(array) \
-	(&(array)[random_below(&seed, sizeof(array) / sizeof(*(array)))])
+#define PICK(array) (&(array)[random_below(&seed, countof(array))])
 
 static const struct convention {
 	const char *separator;
@@ -124,7 +124,7 @@ static void malformed_numbers_fit_neither_mark(void)
 		"$1%",	 "$",	      "1-2",	    "10+",   "1.20.000"};
 	struct cell_number n;
 
-	for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]); i++) {
+	for (size_t i = 0; i < countof(cells); i++) {
 		CHECK(!cell_number_parse(slice_str(cells[i]), '.', &n));
 		CHECK(!cell_number_parse(slice_str(cells[i]), ',', &n));
 	}

@@ -11,6 +11,7 @@
 #include "txn/query.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 /* Parses and runs a request that must fail, in a store with a string "s" and
@@ -68,7 +69,7 @@ static void failed_operations_have_their_causes(void)
 		 CAUSE_NONE},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		refuse(cases[i].line);
 		if (err_cause() != cases[i].cause)
 			test_fail(__FILE__, __LINE__,

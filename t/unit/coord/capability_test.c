@@ -7,6 +7,8 @@
 #include "coord/ceph/rados.h"
 #include "coord/quorum/quorum.h"
 
+#include <stdcountof.h>
+
 static const struct capabilities *const columns[] = {
 	&solo_capabilities,
 	&primary_capabilities,
@@ -73,7 +75,7 @@ static void the_manual_has_a_true_row_for_each_capability(void)
 {
 	unsigned covered = 0;
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		check_row(rows[i].name, rows[i].capability);
 		covered |= 1U << rows[i].capability;
 	}

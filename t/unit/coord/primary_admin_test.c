@@ -12,6 +12,8 @@
 
 #include "check/sim/sim_impl.h"
 
+#include <stdcountof.h>
+
 #define DATA_KEYS 60u
 #define VALUE_BYTES 4000u
 #define SLOW_BYTES_PER_MS 10u /* a copy takes at least 24 s */
@@ -483,8 +485,7 @@ static void give_any_command(struct command *c, unsigned *removals)
 		CLUSTER_REPAIR, CLUSTER_REPAIR,	  CLUSTER_ADD,
 		CLUSTER_REMOVE, CLUSTER_TRANSFER,
 	};
-	enum cluster_order_kind kind =
-		kinds[sim_draw(net, sizeof(kinds) / sizeof(*kinds))];
+	enum cluster_order_kind kind = kinds[sim_draw(net, countof(kinds))];
 	unsigned about = 1 + (unsigned)sim_draw(net, model.nodes);
 
 	if (c->about != 0 && c->kind != CLUSTER_REMOVE &&

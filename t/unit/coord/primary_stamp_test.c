@@ -6,6 +6,8 @@
 #include "coord/primary/primary_state.h"
 #include "test.h"
 
+#include <stdcountof.h>
+
 /* What the simulated kernel reports. simfs gives all files one inode number. */
 struct mount {
 	bool birth_times, generations;
@@ -134,7 +136,7 @@ static void attributes_may_come_and_go(void)
 {
 	const struct mount all[] = {btrfs, ext3, ext4, only_birth_times,
 				    only_inodes};
-	size_t n = sizeof(all) / sizeof(*all);
+	size_t n = countof(all);
 
 	for (size_t i = 0; i < n * n * n; i++) {
 		struct simfs *sim = new_node(all[i % n]);

@@ -15,6 +15,7 @@
 #include "txn/strings.h"
 #include "types/map.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define STEP 16u
@@ -736,7 +737,7 @@ static void an_expired_key_is_not_read_beside_it(void)
 static void writes_to_the_same_keys_run_in_order(void)
 {
 	struct run r[LONG_TXNS_MAX + 2];
-	size_t n = sizeof(r) / sizeof(*r), done = 0;
+	size_t n = countof(r), done = 0;
 
 	begin(false);
 	for (size_t i = 0; i < n; i++)

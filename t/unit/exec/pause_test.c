@@ -11,6 +11,8 @@
 #include "test.h"
 #include "txn/rights.h"
 
+#include <stdcountof.h>
+
 #define KEYS 10000
 #define STEP (PROGRESS_STEP / 4) /* a run takes four of the store's steps */
 
@@ -385,7 +387,7 @@ static void requests_fetch_their_values_at_once(void)
 	};
 
 	begin(5000);
-	for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
+	for (size_t i = 0; i < countof(lines); i++) {
 		evict();
 		CHECK(begins(say(lines[i][0]), lines[i][1]));
 		CHECK_INT(runs, 2);
@@ -546,7 +548,7 @@ static void a_mass_expiry_is_removed_in_steps(void)
 		{"RANDOMKEY", "$1\r\nz\r\n"},
 	};
 
-	for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
+	for (size_t i = 0; i < countof(lines); i++) {
 		begin(5000);
 		CHECK_INT(set("z", "1"), 0);
 		now = 5000;

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -59,7 +60,7 @@ static void lists_that_make_no_sense_are_refused(void)
 		"n1=127.0.0.1:1,n2=127.0.0.1:1", /* an address twice */
 	};
 
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+	for (size_t i = 0; i < countof(bad); i++) {
 		int r = members_parse(&m, bad[i]);
 
 		if (r != KV_EUSAGE)

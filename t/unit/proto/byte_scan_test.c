@@ -6,6 +6,7 @@
 #include "plain_escape.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static void check(const char *text, size_t len)
@@ -58,7 +59,7 @@ static void so_are_mixtures(void)
 
 	check("", 0);
 	for (unsigned i = 0; i < test_rounds(20000); i++) {
-		long kinds = 1 + i % (sizeof(pieces) / sizeof(*pieces));
+		long kinds = 1 + i % countof(pieces);
 
 		buf_clear(&text);
 		for (long n = nrand48(seed) % 90; n >= 0; n--)

@@ -12,6 +12,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -59,7 +60,7 @@ static void what_is_no_time_is_refused(void)
 	};
 	uint64_t ms;
 
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++)
+	for (size_t i = 0; i < countof(wrong); i++)
 		CHECK_INT(parse_duration("-t", wrong[i], 1000, 1, &ms),
 			  KV_EUSAGE);
 }

@@ -7,6 +7,7 @@
 #include "test.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include <stdlib.h>
 
@@ -135,7 +136,7 @@ static void a_ttl_has_milliseconds_and_is_never_zero(void)
 	struct item item = {.found = true, .version = 1};
 	struct reply r = {.op = OP_GET, .items = &item, .nitems = 1};
 
-	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++) {
+	for (size_t i = 0; i < countof(table); i++) {
 		char want[128];
 
 		item.expires_ms = NOW + table[i].left;
@@ -264,7 +265,7 @@ static void an_unparsed_line_gets_progress_only_without_an_id(void)
 	};
 	static char line[1 << 18];
 
-	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++)
+	for (size_t i = 0; i < countof(table); i++)
 		for (int size = 1; size <= 100000; size *= 10) {
 			snprintf(line, sizeof(line), "{%s\"key\":\"%*s\"%s}\n",
 				 table[i].before, size, "", table[i].after);
@@ -333,7 +334,7 @@ static void what_is_no_reply_is_a_protocol_error(void)
 	struct arena *a = arena_new();
 	struct reply r;
 
-	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++) {
+	for (size_t i = 0; i < countof(table); i++) {
 		int code = read_reply(a, table[i].line, table[i].op, &r);
 
 		if (code != KV_EPROTO ||

@@ -6,6 +6,8 @@
 
 #include "proto/json/json_text.h"
 
+#include <stdcountof.h>
+
 struct refusal {
 	const char *line;
 	int code;
@@ -25,8 +27,7 @@ static void check_refusals(const struct refusal *r, size_t n)
 	}
 }
 
-#define CHECK_REFUSALS(table) \
-	check_refusals(table, sizeof(table) / sizeof((table)[0]))
+#define CHECK_REFUSALS(table) check_refusals(table, countof(table))
 
 static void what_is_not_json_is_refused_with_the_place(void)
 {
@@ -295,7 +296,7 @@ static void a_ttl_is_finite_and_above_zero(void)
 		"0", "-1", "-0", "1e999", "-1e999", "31557600001", "1e-999",
 	};
 
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
+	for (size_t i = 0; i < countof(wrong); i++) {
 		char line[128];
 
 		snprintf(line, sizeof(line),
@@ -322,7 +323,7 @@ static void a_limit_is_a_whole_number_that_a_double_holds(void)
 		"\"1\"", "null",
 	};
 
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
+	for (size_t i = 0; i < countof(wrong); i++) {
 		char line[128];
 
 		snprintf(line, sizeof(line), "{\"op\":\"scan\",\"limit\":%s}",
@@ -353,7 +354,7 @@ static void if_version_is_digits_within_64_bits(void)
 		"\"99999999999999999999\"",
 	};
 
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
+	for (size_t i = 0; i < countof(wrong); i++) {
 		char line[128];
 
 		snprintf(line, sizeof(line),
@@ -375,7 +376,7 @@ static void base64_is_strict(void)
 		"YQ==\\n", "YW-_", "Y=Q=",  "\\u00e9YQ",
 	};
 
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
+	for (size_t i = 0; i < countof(wrong); i++) {
 		char line[128];
 
 		snprintf(line, sizeof(line),

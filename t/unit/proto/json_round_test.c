@@ -8,6 +8,7 @@
 #include "test.h"
 #include "txn/query.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define NOW 1000000ull
@@ -257,7 +258,7 @@ static void locks_survive_writing_and_reading(void)
 	struct arena *arena = arena_new();
 	struct buf b = {0};
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
+	for (size_t i = 0; i < countof(all); i++) {
 		struct request a = all[i], c;
 		struct slice id;
 
@@ -291,7 +292,7 @@ static void orders_survive_writing_and_reading(void)
 	struct arena *arena = arena_new();
 	struct buf b = {0};
 
-	for (size_t i = 0; i < sizeof(orders) / sizeof(*orders); i++) {
+	for (size_t i = 0; i < countof(orders); i++) {
 		struct request a = {.op = OP_CLUSTER, .order = orders[i]}, c;
 		struct slice id, line;
 

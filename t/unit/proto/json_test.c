@@ -4,6 +4,7 @@
 #include "json_parse.h"
 
 #include <pthread.h>
+#include <stdcountof.h>
 
 static void every_op_is_understood(void)
 {
@@ -125,7 +126,7 @@ static void a_pair_means_the_same_however_it_is_written(void)
 	};
 	char line[256];
 
-	for (size_t i = 0; i < sizeof(same) / sizeof(*same); i++) {
+	for (size_t i = 0; i < countof(same); i++) {
 		snprintf(line, sizeof(line),
 			 "{\"op\":\"bulk_set\",\"items\":[%s,%s,[\"c\",\"\"]]}",
 			 same[i], same[0]);

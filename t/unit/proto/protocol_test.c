@@ -6,6 +6,7 @@
 #include "proto/protocol.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define MAX 64u
@@ -133,7 +134,7 @@ static void http_is_shown_the_door(void)
 	struct fixture f;
 
 	set_up(&f);
-	for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++)
+	for (size_t i = 0; i < countof(lines); i++)
 		CHECK_INT(feed(&f, lines[i]), FEED_CLOSE);
 	tear_down(&f);
 }
@@ -223,7 +224,7 @@ static void lines_alike_are_read_as_if_each_were_alone(void)
 		"\"b\"}\n",
 	};
 
-	for (size_t i = 0; i < sizeof(pipelines) / sizeof(*pipelines); i++) {
+	for (size_t i = 0; i < countof(pipelines); i++) {
 		char *alone = strdup(understood(pipelines[i], true));
 
 		CHECK_STR(understood(pipelines[i], false), alone);

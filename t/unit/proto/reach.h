@@ -5,6 +5,7 @@
 #ifndef UNIT_REACH_H
 #define UNIT_REACH_H
 
+#include <stdcountof.h>
 #include <xxhash.h>
 
 #include "ops/ops.h"
@@ -30,7 +31,7 @@ static void note_key(void *arg, struct slice key)
 {
 	struct checked_call *c = arg;
 
-	CHECK(c->n < sizeof(c->keys) / sizeof(*c->keys));
+	CHECK(c->n < countof(c->keys));
 	c->keys[c->n++] = XXH3_64bits(key.data, key.len);
 }
 

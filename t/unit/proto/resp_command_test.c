@@ -14,6 +14,7 @@
 #include "test.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -586,7 +587,7 @@ static void every_ttl_starts_at_the_later_of_two_clocks(void)
 		"EXPIRE k 600", "GETEX k EX 600"};
 
 	fresh();
-	for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
+	for (size_t i = 0; i < countof(commands); i++) {
 		CHECK_STR(say("SET k v"), "+OK");
 		clock_follow(0, 3600000);
 		CHECK(say(commands[i])[0] != '-');
@@ -951,8 +952,7 @@ static void pick_command(unsigned *seed, struct buf *pipeline)
 	char line[64];
 
 	*seed = *seed * 1103515245 + 12345;
-	snprintf(line, sizeof(line),
-		 forms[(*seed >> 16) % (sizeof(forms) / sizeof(*forms))],
+	snprintf(line, sizeof(line), forms[(*seed >> 16) % countof(forms)],
 		 (*seed >> 24) % 20);
 	add_command(pipeline, line);
 }

@@ -6,6 +6,8 @@
 #include "proto/resp/resp_reply.h"
 #include "test.h"
 
+#include <stdcountof.h>
+
 /* Whole it is taken whole; each part of it is not enough. */
 #define CHECK_TAKEN(text, reply)                                             \
 	do {                                                                 \
@@ -97,7 +99,7 @@ static void what_is_no_reply_is_refused(void)
 	};
 	struct resp_reply r;
 
-	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		CHECK_INT(resp_reply_take(slice_str(bad[i]), &r), KV_EPROTO);
 }
 

@@ -2,6 +2,8 @@
  * sandbox_test.c - what a script cannot do: reach the system, affect a later
  * script, or exceed a limit.
  */
+
+#include <stdcountof.h>
 #ifdef KV_NO_LUA
 int main(void)
 {
@@ -119,7 +121,7 @@ static void the_system_and_bytecode_are_out_of_reach(void)
 	};
 	char script[64];
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		snprintf(script, sizeof(script), "return %s", names[i]);
 		refused(script, "nonexistent global variable");
 	}
@@ -146,7 +148,7 @@ static void shared_tables_cannot_be_changed(void)
 		"coroutine.wrap(function() x = 1 end)()",
 	};
 
-	for (size_t i = 0; i < sizeof(scripts) / sizeof(*scripts); i++)
+	for (size_t i = 0; i < countof(scripts); i++)
 		refused(scripts[i], "Attempt to modify a readonly table");
 	refused("return getmetatable('').__index.len", "attempt to index");
 	refused("collectgarbage('stop')", "invalid option");
@@ -183,7 +185,7 @@ static void the_time_limit_reaches_into_libraries(void)
 		"table.insert({}, -2^31 + 1, 0)",
 	};
 
-	for (size_t i = 0; i < sizeof(scripts) / sizeof(*scripts); i++)
+	for (size_t i = 0; i < countof(scripts); i++)
 		stopped(scripts[i], SHORT_MS, "ran for more than 10 ms");
 }
 
@@ -203,7 +205,7 @@ static void the_memory_limit_reaches_into_libraries(void)
 		"cjson.decode('[' .. ('[],'):rep(1e6) .. '1]')",
 	};
 
-	for (size_t i = 0; i < sizeof(scripts) / sizeof(*scripts); i++)
+	for (size_t i = 0; i < countof(scripts); i++)
 		stopped(scripts[i], AMPLE_MS, "more than 16 MiB");
 	CHECK(sandbox_memory(sandbox) < MEMORY / 16);
 }
@@ -248,7 +250,7 @@ static void an_abort_cannot_be_caught(void)
 	};
 
 	marks = 0;
-	for (size_t i = 0; i < sizeof(scripts) / sizeof(*scripts); i++)
+	for (size_t i = 0; i < countof(scripts); i++)
 		CHECK_INT(run(scripts[i], AMPLE_MS), KV_EUNAVAILABLE);
 	CHECK_INT(marks, 0);
 	eval("mark()");

@@ -5,6 +5,8 @@
 #include "search_store.h"
 #include "txn/where.h"
 
+#include <stdcountof.h>
+
 static struct search_query query_for(const char *field, const char *text)
 {
 	return (struct search_query){
@@ -75,9 +77,9 @@ static void a_comparison_in_a_field_is_searched_as_words(void)
 	set("p", "{\"requires\":\">=2.1\"}");
 	set("q", "{\"requires\":3}");
 	CHECK_STR(find_in("requires", ">=2.1"), "p");
-	for (size_t i = 0; i < sizeof(warned) / sizeof(*warned); i++)
+	for (size_t i = 0; i < countof(warned); i++)
 		CHECK(where_was_meant(slice_str(warned[i])));
-	for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		CHECK(!where_was_meant(slice_str(words[i])));
 	end();
 }

@@ -6,6 +6,7 @@
 #include "search/text/json_values.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static uint64_t seed = 1;
@@ -33,7 +34,7 @@ static struct slice next_value(void)
 	size_t len;
 
 	if (sample == NULL || draw(8) == 0)
-		sample = samples[draw(sizeof(samples) / sizeof(*samples))];
+		sample = samples[draw(countof(samples))];
 	len = strlen(sample) - (draw(16) == 0 ? draw(8) : 0);
 	free(text);
 	text = malloc(len);

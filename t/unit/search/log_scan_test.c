@@ -11,9 +11,10 @@
 #include "txn/rights.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #define KEYS 1500u
-#define PICK(list) ((list)[draw(sizeof(list) / sizeof(*(list)))])
+#define PICK(list) ((list)[draw(countof(list))])
 
 struct searched_store {
 	struct simfs *sim;
@@ -414,7 +415,7 @@ static void values_of_every_shape_are_filtered_as_by_the_index(void)
 
 	open_stores();
 	put_bulk();
-	for (size_t i = 0; i < sizeof(conditions) / sizeof(*conditions); i++) {
+	for (size_t i = 0; i < countof(conditions); i++) {
 		CHECK_INT(compare_filter(conditions[i], NULL, false), 0);
 		CHECK_INT(compare_filter(conditions[i], PICK(conditions),
 					 i % 2 != 0),
@@ -529,12 +530,12 @@ static void an_equality_finds_every_spelling_of_its_string(void)
 	char key[16], value[64];
 
 	begin();
-	for (size_t i = 0; i < sizeof(cities) / sizeof(*cities); i++) {
+	for (size_t i = 0; i < countof(cities); i++) {
 		snprintf(key, sizeof(key), "c:%zu", i);
 		snprintf(value, sizeof(value), "{\"city\":%s}", cities[i]);
 		put_both(key, slice_str(value));
 	}
-	for (size_t i = 0; i < sizeof(asked) / sizeof(*asked); i++) {
+	for (size_t i = 0; i < countof(asked); i++) {
 		where = slice_str(asked[i].condition);
 		CHECK_INT(compare(&query), 0);
 		CHECK_INT(execute(&req).count, asked[i].count);

@@ -8,6 +8,7 @@
 #include "search_store.h"
 
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define MOST 40000u
@@ -184,7 +185,7 @@ static void a_small_store_is_searched_exactly(void)
 {
 	static const unsigned sizes[] = {1, 5, 31, 32, 33, 1000};
 
-	for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
+	for (size_t i = 0; i < countof(sizes); i++) {
 		begin();
 		fill(sizes[i], 19, uniform, 1);
 		CHECK(recall(uniform, "", K, 10) == 1);
@@ -196,7 +197,7 @@ static void codes_work_in_any_dimension(void)
 {
 	static const unsigned all[] = {1, 2, 3, 63, 65, 384, KV_VECTOR_MAX};
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
+	for (size_t i = 0; i < countof(all); i++) {
 		begin();
 		fill(1500, all[i], uniform, all[i] == KV_VECTOR_MAX ? 10 : 1);
 		CHECK(recall(uniform, "", K, 10) >= 0.99);
@@ -208,7 +209,7 @@ static void recall_holds_for_each_shape_of_data(void)
 {
 	static shape_fn *const shapes[] = {uniform, clustered, sparse};
 
-	for (size_t i = 0; i < sizeof(shapes) / sizeof(*shapes); i++) {
+	for (size_t i = 0; i < countof(shapes); i++) {
 		begin();
 		fill(17000, 64, shapes[i], 1);
 		CHECK(recall(shapes[i], "", K, 30) >= 0.98);

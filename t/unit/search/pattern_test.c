@@ -7,6 +7,7 @@
 
 #include <bsd/string.h>
 #include <fnmatch.h>
+#include <stdcountof.h>
 
 #define PARTS_MAX 6U
 #define TEXT_BYTES 100
@@ -46,8 +47,8 @@ static void random_patterns_match_as_in_the_shell(void)
 	int found = 0;
 
 	for (int i = 0; i < 200000; i++) {
-		draw(&seed, atoms, sizeof(atoms) / sizeof(*atoms), pattern);
-		draw(&seed, letters, sizeof(letters) / sizeof(*letters), text);
+		draw(&seed, atoms, countof(atoms), pattern);
+		draw(&seed, letters, countof(letters), text);
 		found += matches(pattern, text);
 		if (matches(pattern, text) != (fnmatch(pattern, text, 0) == 0))
 			test_fail(__FILE__, __LINE__, "'%s' on '%s'", pattern,

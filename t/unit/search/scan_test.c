@@ -6,6 +6,7 @@
 #include "test.h"
 
 #include <math.h>
+#include <stdcountof.h>
 
 static struct probe probe;
 static char mean[VECTOR_BYTES_MAX], block[KV_VECTOR_MAX * 4 + 128];
@@ -68,7 +69,7 @@ static void an_impossible_mean_is_refused(void)
 	static const float bad[] = {NAN, INFINITY, 4};
 	uint64_t seed = 1;
 
-	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
+	for (size_t i = 0; i < countof(bad); i++) {
 		vector_put(mean, 5, bad[i]);
 		CHECK(!make_probe(64, 2, &seed));
 	}

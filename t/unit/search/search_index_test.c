@@ -7,6 +7,7 @@
 #include "search_store.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define DOCS 150000u
@@ -119,7 +120,7 @@ static void check_case(size_t c)
 
 static void check_cases(void)
 {
-	for (size_t c = 0; c < sizeof(cases) / sizeof(*cases); c++)
+	for (size_t c = 0; c < countof(cases); c++)
 		check_case(c);
 	CHECK_STR(find("id149999"), texts[149999].n != 0 ? "149999" : "");
 	CHECK_STR(find("id150000"), "");

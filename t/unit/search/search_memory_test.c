@@ -8,6 +8,8 @@
 #include "search_ask.h"
 #include "test.h"
 
+#include <stdcountof.h>
+
 #define TEXTS 300
 
 static struct simfs *sim;
@@ -51,7 +53,7 @@ static void ask_all(const char *about)
 		 .snippets = true},
 	};
 
-	for (size_t i = 0; i < sizeof(queries) / sizeof(*queries); i++) {
+	for (size_t i = 0; i < countof(queries); i++) {
 		struct search_result r;
 		int code = ask(&queries[i], &r).code;
 

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static void what_is_gone_is_not_found(void)
@@ -480,7 +481,7 @@ static void cut_here(void *arg, const struct simfs *here,
 		return;
 	if (simfs_walk_init(&w, &cut, STATES, step->number) == 0) {
 		while ((choice = simfs_walk_next(&w)) != NULL &&
-		       cuts->n < sizeof(cuts->states) / sizeof(*cuts->states))
+		       cuts->n < countof(cuts->states))
 			cuts->states[cuts->n++] = simfs_restart(&cut, choice);
 		simfs_walk_release(&w);
 	}

@@ -3,6 +3,7 @@
  */
 #include "search_store.h"
 
+#include <stdcountof.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -76,7 +77,7 @@ static void the_language_of_queries(void)
 
 	begin();
 	three_documents();
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		const char *found = find(cases[i].query);
 
 		if (strcmp(found, cases[i].found) != 0)
@@ -128,7 +129,7 @@ static void typos_are_forgiven_if_that_is_asked(void)
 
 	begin();
 	three_documents();
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		q.text = slice_str(cases[i].query);
 		CHECK_STR(found_by(&q), cases[i].found);
 	}
@@ -266,7 +267,7 @@ static void all_hits_come_in_the_order_of_the_best_ones(void)
 	begin();
 	write_texts(0, MANY / 2);
 	for (int round = 0; round < 3; round++) {
-		for (size_t i = 0; i < sizeof(queries) / sizeof(*queries); i++)
+		for (size_t i = 0; i < countof(queries); i++)
 			check_all(queries[i]);
 		if (round == 0)
 			write_texts(MANY / 4, MANY);
@@ -372,7 +373,7 @@ static void no_text_takes_long_to_read(void)
 
 	begin();
 	three_documents();
-	for (size_t i = 0; i < sizeof(texts) / sizeof(*texts); i++) {
+	for (size_t i = 0; i < countof(texts); i++) {
 		size_t len = strlen(texts[i]);
 
 		for (size_t j = 0; j < sizeof(many); j++)
@@ -505,7 +506,7 @@ static void bad_vectors_are_refused_with_their_line(void)
 		{NULL, "cannot open '%s': No such file or directory"},
 	};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		const char *text = cases[i].text;
 		struct search_options o = {
 			.vectors = vectors_of(text != NULL ? text : ""),

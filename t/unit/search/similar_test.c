@@ -3,6 +3,8 @@
  */
 #include "corpus.h"
 
+#include <stdcountof.h>
+
 static double log_of(unsigned n)
 {
 	return n != 0 ? 1 + log(n) : 0;
@@ -116,7 +118,7 @@ static void the_same_words_score_one(void)
 	begin();
 	set("rare", "zebra");
 	set("twice", "the the zebra zebra");
-	for (size_t i = 0; i < sizeof(values) / sizeof(*values); i++) {
+	for (size_t i = 0; i < countof(values); i++) {
 		struct search_result r;
 
 		set("same", values[i]);

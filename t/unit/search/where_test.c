@@ -7,6 +7,8 @@
 #include "search/text/scalar.h"
 #include "txn/rights.h"
 
+#include <stdcountof.h>
+
 /* `second` may be NULL. */
 static const char *where(const char *first, const char *second)
 {
@@ -48,7 +50,7 @@ static void numbers_compare_exactly(void)
 						"1e400"};
 	struct buf last = {0};
 
-	for (size_t i = 0; i < sizeof(ascending) / sizeof(*ascending); i++) {
+	for (size_t i = 0; i < countof(ascending); i++) {
 		struct buf key = {0}, text = {0};
 
 		CHECK(scalar_of_number(&key, slice_str(ascending[i])));
@@ -110,7 +112,7 @@ static void types_and_missing_members(void)
 	set("text", "{\"a\":\"100\"}");
 	set("true", "{\"a\":true}");
 	set("zero", "{\"a\":0}");
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		const char *found = where(cases[i].condition, NULL);
 
 		CHECK_STR(strncmp(found, "error", 5) == 0 ? "error" : found,
@@ -130,7 +132,7 @@ static void mistakes_are_refused(void)
 		"+a"};
 
 	begin();
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++)
+	for (size_t i = 0; i < countof(wrong); i++)
 		CHECK(strstr(where(wrong[i], NULL), "invalid condition") !=
 		      NULL);
 	end();
@@ -309,7 +311,7 @@ static void sums_are_exact(void)
 
 	begin();
 	set("plain", "n 1");
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		struct kv_sum sum;
 
 		snprintf(text, sizeof(text), "{\"n\":[%s]}", cases[i][0]);

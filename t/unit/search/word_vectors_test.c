@@ -5,6 +5,7 @@
 #include "search/text/word_vectors.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <unistd.h>
 
 #define BYTES(literal) slice_of(literal, sizeof(literal) - 1)
@@ -61,7 +62,7 @@ static void every_format_gives_the_same_vectors(void)
 	};
 	uint64_t expected = checksum_of(BYTES("car 1 0\ntree 0.5 1\n"));
 
-	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++)
+	for (size_t i = 0; i < countof(files); i++)
 		if (checksum_of(files[i]) != expected)
 			test_fail(__FILE__, __LINE__, "file %zu differs", i);
 	CHECK(checksum_of(BYTES("car 1 0\ntree 0.4 1\n")) != expected);
@@ -86,7 +87,7 @@ static void bad_files_are_refused(void)
 	};
 	uint64_t checksum;
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		CHECK_INT(load(cases[i].contents, &checksum), KV_EDATA);
 		if (strstr(err_text(), cases[i].error) == NULL)
 			test_fail(__FILE__, __LINE__, "%zu: %s", i, err_text());

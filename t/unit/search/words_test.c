@@ -5,6 +5,8 @@
 #include "search/text/snippet.h"
 #include "search_store.h"
 
+#include <stdcountof.h>
+
 struct finding {
 	const char *value, *query;
 	bool found;
@@ -61,7 +63,7 @@ static void equivalent_forms_are_one_word(void)
 		{"\u845b\U000e0100\u57ce", "\u845b\u57ce", true},
 	};
 
-	check_findings(cases, sizeof(cases) / sizeof(*cases), NULL);
+	check_findings(cases, countof(cases), NULL);
 }
 
 static void only_accents_are_removed(void)
@@ -91,7 +93,7 @@ static void only_accents_are_removed(void)
 		 true},
 	};
 
-	check_findings(cases, sizeof(cases) / sizeof(*cases), NULL);
+	check_findings(cases, countof(cases), NULL);
 }
 
 static void words_are_found_without_spaces(void)
@@ -120,7 +122,7 @@ static void words_are_found_without_spaces(void)
 		{"iPhone\u3092\u8cb7\u3046", "iphone", true},
 	};
 
-	check_findings(cases, sizeof(cases) / sizeof(*cases), NULL);
+	check_findings(cases, countof(cases), NULL);
 }
 
 static void punctuation_in_a_query(void)
@@ -137,7 +139,7 @@ static void punctuation_in_a_query(void)
 		{"[1,-2]", "1,-2", true},
 	};
 
-	check_findings(cases, sizeof(cases) / sizeof(*cases), NULL);
+	check_findings(cases, countof(cases), NULL);
 }
 
 static void names_keep_their_signs_and_parts(void)
@@ -172,7 +174,7 @@ static void names_keep_their_signs_and_parts(void)
 		 "\U0001f1ea\U0001f1f8", false},
 	};
 
-	check_findings(cases, sizeof(cases) / sizeof(*cases), NULL);
+	check_findings(cases, countof(cases), NULL);
 }
 
 static void json_escapes_are_decoded(void)
@@ -199,7 +201,7 @@ static void json_escapes_are_decoded(void)
 		{"[\"\\new\"}", "new", true},
 	};
 
-	check_findings(cases, sizeof(cases) / sizeof(*cases), NULL);
+	check_findings(cases, countof(cases), NULL);
 }
 
 static void stems_are_taken_from_composed_words(void)
@@ -210,7 +212,7 @@ static void stems_are_taken_from_composed_words(void)
 		{"l'\u00e9cole", "\u00e9coles", true},
 	};
 
-	check_findings(cases, sizeof(cases) / sizeof(*cases), "french");
+	check_findings(cases, countof(cases), "french");
 }
 
 static void all_spaces_separate_the_words_of_a_query(void)
@@ -223,7 +225,7 @@ static void all_spaces_separate_the_words_of_a_query(void)
 
 	begin();
 	set("k", "red or blue");
-	for (size_t i = 0; i < sizeof(spaces) / sizeof(*spaces); i++) {
+	for (size_t i = 0; i < countof(spaces); i++) {
 		snprintf(query, sizeof(query), "blue%sred", spaces[i]);
 		CHECK_STR(find(query), "k");
 		snprintf(query, sizeof(query), "red%sOR%sgreen", spaces[i],
@@ -279,7 +281,7 @@ static void a_field_is_one_member(void)
 	    "\"rows\":[{\"x\":\"first\",\"y\":\"middle\"},{\"x\":\"last\"}],"
 	    "\"gr\\u00f6\\u00dfe\":\"big\"}");
 	set("text", "title: red fox");
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++)
+	for (size_t i = 0; i < countof(cases); i++)
 		if (strcmp(find_in(cases[i].field, cases[i].query),
 			   cases[i].found ? "k" : "") != 0)
 			test_fail(__FILE__, __LINE__, "'%s' in '%s'",
@@ -345,7 +347,7 @@ static void snippets_show_decoded_text(void)
 	struct search_query q = {.mark = slice_str("<"),
 				 .unmark = slice_str(">")};
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		struct buf out = {0};
 		struct expr e;
 

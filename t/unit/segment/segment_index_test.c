@@ -8,6 +8,7 @@
 #include "store_ask.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
@@ -232,7 +233,7 @@ static void an_entry_that_cannot_be_true_is_not_believed(void)
 	struct store_check_report report = {0};
 
 	CHECK(path != NULL);
-	for (size_t i = 0; i < sizeof(forged) / sizeof(forged[0]); i++) {
+	for (size_t i = 0; i < countof(forged); i++) {
 		begin();
 		CHECK_INT(store_close(s), 0);
 		forge(path, forged[i].field, forged[i].change);

@@ -8,6 +8,7 @@
 #include "test.h"
 
 #include <ftw.h>
+#include <stdcountof.h>
 #include <sys/stat.h>
 
 #define MIB(n) ((size_t)(n) << 20)
@@ -131,7 +132,7 @@ static void sizes_have_binary_suffixes(void)
 	CHECK(parse_size("size", "5M", 1024, &n) == 0 && n == MIB(5));
 	CHECK(parse_size("size", "2T", 1024, &n) == 0 && n == UINT64_C(2)
 									 << 40);
-	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		CHECK_INT(parse_size("size", bad[i], 1024, &n), KV_EUSAGE);
 }
 

@@ -12,6 +12,8 @@
 #include "store/follow.h"
 #include "txn/database.h"
 
+#include <stdcountof.h>
+
 /* With this step a collection of SMALL gets single tombstones. */
 #define STEP 128u
 #define SMALL 100u
@@ -137,8 +139,7 @@ static void only_kept_remains(void)
 
 static void every_removal_of_a_head_frees_its_subkeys(void)
 {
-	for (unsigned i = 0; i < 4 * sizeof(removals) / sizeof(*removals);
-	     i++) {
+	for (unsigned i = 0; i < 4 * countof(removals); i++) {
 		begin_two((struct store_options){.replicated = i % 2},
 			  i / 2 % 2 != 0 ? LARGE : SMALL);
 		removals[i / 4]();

@@ -9,13 +9,13 @@
 #include "subkeys_ask.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 
 #define KEYS 1200u
 #define HASH "k0600"
 #define MEMBERS 200u
 #define SEGMENT 32768u
 #define FIRST "/db/0000000000000001"
-#define COUNT(list) (sizeof(list) / sizeof(*(list)))
 
 enum role { READER, WRITER, SERVER, ROLES };
 
@@ -173,13 +173,13 @@ static int delete_many(void)
 	struct change changes[100];
 	struct reply r;
 
-	for (size_t i = 0; i < COUNT(changes); i++)
+	for (size_t i = 0; i < countof(changes); i++)
 		changes[i] = (struct change){.kind = CHANGE_DELETE,
 					     .key = slice_str(names[i * 11])};
 	r = execute(&(struct request){.op = OP_DELETE,
 				      .changes = changes,
-				      .nchanges = COUNT(changes)});
-	CHECK(r.code != 0 || r.count == COUNT(changes));
+				      .nchanges = countof(changes)});
+	CHECK(r.code != 0 || r.count == countof(changes));
 	return r.code;
 }
 
@@ -190,7 +190,7 @@ static int (*const requests[])(void) = {
 
 static size_t requests_of(enum role role)
 {
-	return COUNT(requests) - (role == READER ? 2 : 0);
+	return countof(requests) - (role == READER ? 2 : 0);
 }
 
 /* ---- faults ---- */
@@ -337,7 +337,7 @@ static void a_server_loads_all_keys_to_compact_or_repair(void)
 		read_a_damaged_value};
 
 	make_image();
-	for (size_t i = 0; i < COUNT(reasons); i++) {
+	for (size_t i = 0; i < countof(reasons); i++) {
 		open_copy(SERVER);
 		CHECK(!loads_all());
 		reasons[i]();

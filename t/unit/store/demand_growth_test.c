@@ -9,6 +9,7 @@
 #include "test.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 
 #define SEGMENT_MIN 8192u
 #define SEGMENT_MAX ((uint64_t)64 * SEGMENT_MIN)
@@ -212,7 +213,7 @@ static void compaction_survives_a_power_cut_or_failure_at_any_operation(void)
 
 	leave_garbage();
 	start = sim;
-	for (size_t i = 0; i < sizeof(faults) / sizeof(*faults); i++) {
+	for (size_t i = 0; i < countof(faults); i++) {
 		struct simfs_fault fault = faults[i];
 
 		for (fault.nth = 1; maintain_with(start, fault);)

@@ -22,6 +22,7 @@
 #include "types/part.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <xxhash.h>
 
 static const struct {
@@ -76,7 +77,7 @@ static void check_pinned(const char *what, unsigned version)
 
 	CHECK(out.len != 0 && !buf_failed(&out));
 	buf_release(&out);
-	for (size_t i = 0; i < sizeof(pinned) / sizeof(*pinned); i++)
+	for (size_t i = 0; i < countof(pinned); i++)
 		if (strcmp(pinned[i].what, what) == 0 &&
 		    pinned[i].version == version && pinned[i].hash == hash)
 			return;

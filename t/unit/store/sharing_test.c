@@ -13,6 +13,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <stdcountof.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -262,7 +263,7 @@ static void (*const actions[])(void) = {
 	fail_a_sync, fail_for_good,   fill_the_disk,
 };
 
-#define ACTIONS (sizeof(actions) / sizeof(*actions))
+#define ACTIONS countof(actions)
 
 /* ---- readers ---- */
 

@@ -11,6 +11,7 @@
 #include "txn/vector.h"
 
 #include <math.h>
+#include <stdcountof.h>
 
 #define MANY 1500u
 
@@ -89,7 +90,7 @@ static void an_invalid_vector_stores_nothing(void)
 
 	begin((struct store_options){0});
 	CHECK_INT(change(OP_SET, "a", KV_VECTOR_MAX + 1), KV_ETOOBIG);
-	for (size_t i = 0; i < sizeof(invalid) / sizeof(*invalid); i++) {
+	for (size_t i = 0; i < countof(invalid); i++) {
 		vector_put(numbers, 0, invalid[i]);
 		CHECK_INT(change(OP_SET, "a", 1), KV_EDATA);
 	}

@@ -9,6 +9,7 @@
 
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -241,7 +242,7 @@ static void a_name_that_the_certificate_does_not_have_is_refused(void)
 					    "x.kv.example"};
 	struct ends e;
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		ends_open(&e, names[i]);
 		CHECK_INT(carry(e.client, e.server, &e.to_server, 0), 0);
 		CHECK_INT(carry(e.server, e.client, &e.to_client, 0),

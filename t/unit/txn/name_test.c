@@ -5,6 +5,8 @@
 
 #include "txn/name.h"
 
+#include <stdcountof.h>
+
 #define FIRST "0000000000000001"
 #define RESTORED "1800000000000000"
 
@@ -47,7 +49,7 @@ static const struct {
 	{"q.", FIRST "." FIRST, true, true},
 };
 
-#define ROWS (sizeof(rows) / sizeof(*rows))
+#define ROWS countof(rows)
 
 static struct slice key_of(size_t i, char key[128])
 {

@@ -9,6 +9,7 @@
 #include "store_ask.h"
 #include "test.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 static struct rights *rights;
@@ -50,7 +51,7 @@ static void what_is_no_right_is_refused_and_named(void)
 	};
 	struct rights *r = NULL;
 
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
+	for (size_t i = 0; i < countof(wrong); i++) {
 		CHECK_INT(rights_new(&r, slice_str(wrong[i])), KV_EDATA);
 		CHECK(strlen(err_text()) > 10);
 	}

@@ -21,6 +21,7 @@
 #include <pthread.h>
 #include <rados/librados.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -703,7 +704,7 @@ static int explain(int error, const char *object, bool reads)
 	int code = reads ? KV_EIO : KV_EUNKNOWN;
 	const char *why = strerror(error);
 
-	for (size_t i = 0; i < sizeof(known) / sizeof(*known); i++) {
+	for (size_t i = 0; i < countof(known); i++) {
 		if (known[i].error == error) {
 			code = known[i].code;
 			why = known[i].why;
@@ -726,7 +727,7 @@ void ceph_call_release(struct ceph_call *call)
 	struct pairs *lists[] = {&call->get, &call->expect, &call->unset,
 				 &call->set, &call->found,  &call->listed};
 
-	for (size_t i = 0; i < sizeof(lists) / sizeof(*lists); i++)
+	for (size_t i = 0; i < countof(lists); i++)
 		buf_release(&lists[i]->buf);
 	if (call->found_iterator != NULL)
 		librados.omap_get_end(call->found_iterator);

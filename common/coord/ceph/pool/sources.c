@@ -8,6 +8,7 @@
 
 #include <netdb.h>
 #include <resolv.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -28,7 +29,7 @@ static enum argument argument_of(const char *word)
 	};
 	struct slice name = slice_of(word, strcspn(word, "="));
 
-	for (size_t i = 0; i < sizeof(known) / sizeof(*known); i++)
+	for (size_t i = 0; i < countof(known); i++)
 		if (slice_eq(name, slice_str(known[i].name)))
 			return known[i].argument;
 	return ARG_OTHER;

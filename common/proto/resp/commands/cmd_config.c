@@ -15,6 +15,7 @@
 #include "proto/resp/notify.h"
 #include "txn/database.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define NOTIFY "notify-keyspace-events"
@@ -54,7 +55,7 @@ static const struct setting settings[] = {
 	{"unixsocket", NULL},
 };
 
-#define NSETTINGS (sizeof(settings) / sizeof(*settings))
+#define NSETTINGS countof(settings)
 
 _Static_assert(KV_VALUE_MAX == 67108864, "proto-max-bulk-len says so");
 

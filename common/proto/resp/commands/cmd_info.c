@@ -10,6 +10,7 @@
 #include "txn/database.h"
 #include "txn/rights.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/resource.h>
@@ -427,7 +428,7 @@ void cmd_info(struct call *c)
 	txn_stats(c->txn, &i.store);
 	if (i.shared->host_ops != NULL)
 		i.shared->host_ops->facts(i.shared->host, &i.facts);
-	for (size_t n = 0; n < sizeof(sections) / sizeof(*sections); n++) {
+	for (size_t n = 0; n < countof(sections); n++) {
 		if (!is_asked(c, &sections[n]))
 			continue;
 		if (all.len != 0)

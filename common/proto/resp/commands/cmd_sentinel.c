@@ -12,6 +12,7 @@
 #include "proto/resp/families.h"
 #include "proto/resp/resp_conn.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 struct view {
@@ -204,7 +205,7 @@ bool sentinel_has_command(const struct command *command)
 					    "hello", "info",   "ping",
 					    "quit",  "role",   "sentinel"};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(command->name, names[i]) == 0)
 			return true;
 	return command_subscribes(command);
@@ -267,7 +268,7 @@ bool sentinel_owns_channel(struct slice channel)
 					    "-odown",
 					    "+failover-end"};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (slice_eq(channel, slice_str(names[i])))
 			return true;
 	return false;

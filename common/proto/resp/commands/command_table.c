@@ -10,6 +10,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #define ALWAYS_LOCAL (CMD_LOADING | CMD_STALE | CMD_LOCAL)
@@ -485,7 +486,7 @@ static void merge_families(void)
 	for (size_t i = 0; families[i] != NULL; i++) {
 		for (const struct command *c = families[i]; c->name != NULL;
 		     c++) {
-			assert(n + 1 < sizeof(table) / sizeof(*table));
+			assert(n + 1 < countof(table));
 			table[n] = *c;
 			if (i == 0 && c->flags & CMD_READ && c->first_key != 0)
 				table[n].flags |= CMD_LOOKS_UP;

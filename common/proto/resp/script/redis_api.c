@@ -8,6 +8,7 @@
 #include "txn/pace.h"
 
 #include <math.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 
 #define REDIS_VERSION_NUM 0x070204
@@ -467,7 +468,7 @@ int redis_api_open(lua_State *lua)
 
 	lua_newtable(lua);
 	luaL_register(lua, NULL, functions);
-	for (size_t i = 0; i < sizeof(constants) / sizeof(*constants); i++) {
+	for (size_t i = 0; i < countof(constants); i++) {
 		lua_pushinteger(lua, constants[i].value);
 		lua_setfield(lua, -2, constants[i].name);
 	}
