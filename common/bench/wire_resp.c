@@ -9,7 +9,7 @@
 
 #define KEY_HEAD "$16\r\n"
 
-_Static_assert(BENCH_KEY_LEN == 16, "KEY_HEAD says so");
+static_assert(BENCH_KEY_LEN == 16, "KEY_HEAD says so");
 
 #define PUT(out, literal) buf_append(out, literal, sizeof(literal) - 1)
 

@@ -73,13 +73,13 @@ struct node {
 	unsigned char bytes[NODE_SIZE - NODE_HEADER];
 };
 
-_Static_assert(sizeof(struct node) == NODE_SIZE, "a node is one size");
+static_assert(sizeof(struct node) == NODE_SIZE, "a node is one size");
 /* Half of a full node and of a new entry, and one entry that would not be
  * halved, fit a node together with its prefix: so any split in the middle by
  * bytes has room on both sides. */
-_Static_assert((NODE_SIZE + 3 * ENTRY_MAX) / 2 + NODE_PREFIX_MAX + 16 <=
-		       NODE_SIZE - NODE_HEADER,
-	       "entries are small enough for splits");
+static_assert((NODE_SIZE + 3 * ENTRY_MAX) / 2 + NODE_PREFIX_MAX + 16 <=
+		      NODE_SIZE - NODE_HEADER,
+	      "entries are small enough for splits");
 
 struct long_key {
 	uint32_t len;

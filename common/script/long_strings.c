@@ -16,7 +16,7 @@
 #include <assert.h>
 #include <string.h>
 
-_Static_assert(LUA_VERSION_NUM == 501, "the layout of Lua's objects");
+static_assert(LUA_VERSION_NUM == 501, "the layout of Lua's objects");
 
 #define HASHED_WHOLE 31u /* by Lua itself */
 #define WHITES 3u	 /* the collector's two colours, in `marks` */

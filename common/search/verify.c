@@ -27,7 +27,7 @@
 
 #define PIECE_BYTES ((size_t)1 << 20)
 
-_Static_assert(PART_BLOCK % FS_DIRECT_ALIGN == 0, "blocks are read directly");
+static_assert(PART_BLOCK % FS_DIRECT_ALIGN == 0, "blocks are read directly");
 
 /* ---- copies ---- */
 

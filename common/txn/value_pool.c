@@ -15,7 +15,7 @@
 #define CLASSES 89u
 #define CLASS_SIZE(class) ((size_t)(4 + (class) % 4) << (2 + (class) / 4))
 
-_Static_assert(CLASS_SIZE(CLASSES - 1) == KV_VALUE_MAX, "the largest value");
+static_assert(CLASS_SIZE(CLASSES - 1) == KV_VALUE_MAX, "the largest value");
 
 /* Some copying is unavoidable and yet leaves nothing behind, as when COPY and
  * SETRANGE alternate. It blocks the event loop, so a transaction may copy only

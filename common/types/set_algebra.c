@@ -19,7 +19,7 @@
 /* Members that an intersection looks up in the other operands at a time. */
 #define INTERSECTION_BATCH 256u
 
-_Static_assert(INTERSECTION_BATCH > PACKED_ENTRIES, "see walk_on()");
+static_assert(INTERSECTION_BATCH > PACKED_ENTRIES, "see walk_on()");
 
 static void *allocate(struct txn *t, uint64_t n, size_t size)
 {

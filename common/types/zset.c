@@ -19,7 +19,7 @@
 #define MEMBER_AT (1u + SCORE_BYTES)
 #define SIGN_BIT ((uint64_t)1 << 63)
 
-_Static_assert(ZSET_NAME_MAX <= ENTRY_NAME_MAX, "a name must fit an entry");
+static_assert(ZSET_NAME_MAX <= ENTRY_NAME_MAX, "a name must fit an entry");
 
 /* ---- names ---- */
 

@@ -26,7 +26,7 @@
 /* After this many cells of text without a date, none is looked for. */
 #define UNDATED_MAX 256u
 
-_Static_assert(CELL_TRAITS <= 32, "a cell's traits are bits of an unsigned");
+static_assert(CELL_TRAITS <= 32, "a cell's traits are bits of an unsigned");
 
 int sheet_type_parse(const char *arg, struct slice *column,
 		     enum sheet_type *type)

@@ -15,7 +15,7 @@
 
 #define WHOLE_MAX 9007199254740992.0 /* 2^53 */
 
-_Static_assert(FIELDS <= 128, "each field has a bit");
+static_assert(FIELDS <= 128, "each field has a bit");
 
 static const char *const names[FIELDS] = {
 	[FIELD_OP] = "op",

@@ -24,7 +24,7 @@
 
 /* The one-byte keys that begin each type. */
 static const char types[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11};
-_Static_assert(sizeof(types) == SCALAR_END + 1, "one for each type");
+static_assert(sizeof(types) == SCALAR_END + 1, "one for each type");
 
 /* After the empty string. */
 static const char placeholders[] = {SCALAR_BLANK, '\0'};

@@ -21,9 +21,9 @@
  * 0.83. */
 #define SMALL_MAX ((size_t)512 << 10)
 
-_Static_assert(KV_CHANGE_SET == 2 && KV_CHANGE_DELETE == 3 &&
-		       KV_CHANGE_EXPIRE == 4,
-	       "the numbers are stored");
+static_assert(KV_CHANGE_SET == 2 && KV_CHANGE_DELETE == 3 &&
+		      KV_CHANGE_EXPIRE == 4,
+	      "the numbers are stored");
 
 void changes_append(struct buf *out, size_t *last,
 		    const struct logged_change *c)

@@ -57,7 +57,7 @@ static const struct setting settings[] = {
 
 #define NSETTINGS countof(settings)
 
-_Static_assert(KV_VALUE_MAX == 67108864, "proto-max-bulk-len says so");
+static_assert(KV_VALUE_MAX == 67108864, "proto-max-bulk-len says so");
 
 struct values {
 	struct resp_server_facts facts;
