@@ -7,7 +7,6 @@
 
 #include "cli/out.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct crashtest {

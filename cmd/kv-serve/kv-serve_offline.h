@@ -5,8 +5,6 @@
 #ifndef CMD_KV_SERVE_OFFLINE_H
 #define CMD_KV_SERVE_OFFLINE_H
 
-#include <stdbool.h>
-
 int offline_check(const char *dir);
 int offline_salvage(const char *dir, const char *to);
 int offline_last_write(const char *dir);

@@ -10,8 +10,6 @@
 #include "serve/os/hosts.h"
 #include "serve/server.h"
 
-#include <stdbool.h>
-
 #define SEARCH_PREFIXES_MAX 64u
 
 /* The options that make it a node of a cluster. */

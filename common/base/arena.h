@@ -8,7 +8,6 @@
 #ifndef BASE_ARENA_H
 #define BASE_ARENA_H
 
-#include <stdbool.h>
 #include <stdckdint.h>
 #include <stddef.h>
 

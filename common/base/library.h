@@ -7,7 +7,6 @@
 #define BASE_LIBRARY_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 struct library_symbol {

@@ -17,7 +17,6 @@
 #define BASE_MEMORY_BUDGET_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

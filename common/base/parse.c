@@ -8,7 +8,6 @@
 #include <bsd/stdlib.h>
 #include <ctype.h>
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>

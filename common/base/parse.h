@@ -7,7 +7,6 @@
 #ifndef BASE_PARSE_H
 #define BASE_PARSE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A whole number from min to max. */

@@ -9,7 +9,6 @@
 #define BASE_PROCESS_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Whether /proc shows the caller's PID namespace. */

@@ -8,7 +8,6 @@
 #include <sched.h>
 #include <semaphore.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <time.h>
 
 /* The default depends on "ulimit -s", and is 2 MiB if that is unlimited. A

@@ -31,7 +31,6 @@
 
 #include "proto/json/json_range.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DUMP_BEGIN "{\"kv_dump\":"

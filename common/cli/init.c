@@ -9,7 +9,6 @@
 #include "client/autostart.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdcountof.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -21,7 +21,6 @@
 #define CLIENT_REAPER_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

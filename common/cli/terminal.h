@@ -5,7 +5,6 @@
 #define CLI_TERMINAL_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 /* Whether the process has one. Only the first call asks the kernel. */
 bool terminal_exists(void);

@@ -11,7 +11,6 @@
 #ifndef CLIENT_ADDRESS_H
 #define CLIENT_ADDRESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define ADDRESS_TLS "tls:"

@@ -7,7 +7,6 @@
 #ifndef CLIENT_DIR_SERVER_H
 #define CLIENT_DIR_SERVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -8,7 +8,6 @@
 #include "base/err.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct kill_server {

@@ -6,8 +6,6 @@
 #ifndef CLUSTER_PLACEHOLDER_H
 #define CLUSTER_PLACEHOLDER_H
 
-#include <stdbool.h>
-
 #define PLACEHOLDER_WARNING                                             \
 	"warning: discarding the solo store in this directory: it has " \
 	"no keys, and its locks were not shared with other servers"

@@ -5,8 +5,6 @@
 #ifndef CLUSTER_WORKDIR_H
 #define CLUSTER_WORKDIR_H
 
-#include <stdbool.h>
-
 struct workdir {
 	const char *parent; /* NULL: $TMPDIR, or else `fallback` */
 	const char *fallback;

@@ -15,7 +15,6 @@
 #ifndef EXEC_ORDER_H
 #define EXEC_ORDER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

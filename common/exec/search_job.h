@@ -19,7 +19,6 @@
 #ifndef STORE_SEARCH_JOB_H
 #define STORE_SEARCH_JOB_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SEARCH_SLOTS 2u

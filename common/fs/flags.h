@@ -9,7 +9,6 @@
 #define FS_FLAGS_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <unistd.h>
 
 enum dir_flag {

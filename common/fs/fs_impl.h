@@ -7,7 +7,6 @@
 #define BASE_FS_IMPL_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

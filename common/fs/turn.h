@@ -12,7 +12,6 @@
 #ifndef FS_TURN_H
 #define FS_TURN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -17,7 +17,6 @@
 #ifndef PEER_LINK_METER_H
 #define PEER_LINK_METER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -21,7 +21,6 @@
 #include "base/buf.h"
 #include "base/slice.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MEMBER_NAME_MAX 63u	/* [A-Za-z0-9._-]+ */

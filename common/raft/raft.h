@@ -25,7 +25,6 @@
 #ifndef REPLICA_RAFT_H
 #define REPLICA_RAFT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,8 +4,6 @@
 #ifndef SCRIPT_SUPPORT_H
 #define SCRIPT_SUPPORT_H
 
-#include <stdbool.h>
-
 extern const bool built_with_lua;
 
 #endif

@@ -8,7 +8,6 @@
 #ifndef SCRIPT_WATCHDOG_H
 #define SCRIPT_WATCHDOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Runs in a signal handler, which it may leave with siglongjmp(). */

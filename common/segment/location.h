@@ -19,7 +19,6 @@
 #ifndef STORE_LOCATION_H
 #define STORE_LOCATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef uint64_t location;

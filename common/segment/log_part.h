@@ -11,7 +11,6 @@
 
 #include "fs/fs.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef TLS_EXPIRY_H
 #define TLS_EXPIRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TLS_WARNING_DAYS 30

@@ -14,7 +14,6 @@
 #ifndef TXN_PROGRESS_H
 #define TXN_PROGRESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

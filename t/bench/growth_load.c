@@ -24,7 +24,6 @@
 #include <err.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>

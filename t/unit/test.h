@@ -14,7 +14,6 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,6 @@
 #ifndef BASE_COROUTINE_H
 #define BASE_COROUTINE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Bytes that take about one unit of work to copy or unmap; and to write to

@@ -9,7 +9,6 @@
 #define BASE_HEAP_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -9,7 +9,6 @@
 #ifndef CHECK_REGISTER_H
 #define CHECK_REGISTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -19,7 +19,6 @@
 #include "base/err.h"
 #include "check/history/history.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct kill_report {

@@ -18,7 +18,6 @@
 #include "base/err.h"
 #include "check/history/history.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct storm_report {

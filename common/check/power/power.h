@@ -29,7 +29,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct power_options {

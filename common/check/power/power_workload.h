@@ -19,7 +19,6 @@
 #include "check/simfs/simfs.h"
 #include "store/write/steps.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define WORKLOAD_DIR "/db"

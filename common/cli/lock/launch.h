@@ -6,8 +6,6 @@
 #ifndef CLI_LOCK_LAUNCH_H
 #define CLI_LOCK_LAUNCH_H
 
-#include <stdbool.h>
-
 #define LAUNCH_FDS 3
 
 struct launch {

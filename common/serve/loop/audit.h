@@ -12,7 +12,6 @@
 #define SERVE_AUDIT_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define AUDIT_LINES_MAX 5u    /* of one source, in a second */

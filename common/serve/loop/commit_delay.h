@@ -16,7 +16,6 @@
 #ifndef SERVE_COMMIT_DELAY_H
 #define SERVE_COMMIT_DELAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -30,7 +30,6 @@
 #ifndef SERVE_COMMITTER_H
 #define SERVE_COMMITTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

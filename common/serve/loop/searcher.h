@@ -9,7 +9,6 @@
 #ifndef SERVE_SEARCHER_H
 #define SERVE_SEARCHER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hub;

@@ -5,7 +5,6 @@
 #ifndef SERVE_PEER_SOCKET_H
 #define SERVE_PEER_SOCKET_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 /* The connection fails if its data is not acknowledged within five seconds. */

@@ -8,7 +8,6 @@
 #define SERVE_ACCOUNTS_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct accounts {

@@ -8,8 +8,6 @@
 #ifndef SERVE_DAEMON_H
 #define SERVE_DAEMON_H
 
-#include <stdbool.h>
-
 struct daemon {
 	int pipe; /* to the parent, who waits on the other end; -1: none */
 };

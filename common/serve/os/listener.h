@@ -4,7 +4,6 @@
 #ifndef SERVE_LISTENER_H
 #define SERVE_LISTENER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -10,7 +10,6 @@
 #include "base/inet.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 
 bool supervisor_is_there(void);
 

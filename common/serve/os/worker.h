@@ -12,7 +12,6 @@
 #define SERVE_WORKER_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <uv.h>
 
 struct worker;
