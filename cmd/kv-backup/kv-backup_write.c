@@ -37,7 +37,7 @@ static const char *_Atomic locked_dir; /* NULL: the archive is not ours */
 /* As archive_clean(), but async-signal-safe. */
 static void remove_temporary_files(const char *path)
 {
-	_Alignas(struct dirent64) char entries[4096];
+	alignas(struct dirent64) char entries[4096];
 	int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	const struct dirent64 *e;
 	ssize_t n;

@@ -6,7 +6,7 @@
 
 /* Calls `run` with a stack of at least THREAD_STACK_BYTES, and exits with its
  * result. It also sets the stack size of threads that libraries start. */
-_Noreturn void run_with_stack(int (*run)(int argc, char **argv), int argc,
-			      char **argv);
+[[noreturn]] void run_with_stack(int (*run)(int argc, char **argv), int argc,
+				 char **argv);
 
 #endif

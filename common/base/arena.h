@@ -29,7 +29,7 @@ struct memory_budget;
 struct arena_block {
 	struct arena_block *older;
 	size_t cap, used;
-	_Alignas(16) char data[];
+	alignas(16) char data[];
 };
 
 /* Made of {0} or by arena_new(). */

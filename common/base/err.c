@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
-static _Thread_local char err_kept[ERR_TEXT_MAX];
-static _Thread_local enum cause cause_kept;
+static thread_local char err_kept[ERR_TEXT_MAX];
+static thread_local enum cause cause_kept;
 
 static const struct {
 	int code;

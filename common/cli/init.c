@@ -52,7 +52,7 @@ static void reap(pid_t child)
 				      : WEXITSTATUS(status));
 }
 
-static _Noreturn void supervise(pid_t child, const sigset_t *signals)
+[[noreturn]] static void supervise(pid_t child, const sigset_t *signals)
 {
 	siginfo_t info;
 

@@ -87,7 +87,7 @@ struct race {
 
 /* ---- failures ---- */
 
-static _Thread_local bool tls_rejected;
+static thread_local bool tls_rejected;
 
 bool dial_take_tls_rejection(void)
 {

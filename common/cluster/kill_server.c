@@ -15,9 +15,8 @@
 #define READY_FD 3
 
 /* In the child: becomes kv-serve. Async-signal-safe calls only. */
-__attribute__((noreturn)) static void become_server(const struct kill_server *s,
-						    int ready, int log,
-						    pid_t parent)
+[[noreturn]] static void become_server(const struct kill_server *s, int ready,
+				       int log, pid_t parent)
 {
 	char *const argv[] = {(char[]){"kv-serve"},
 			      (char[]){"-d"},

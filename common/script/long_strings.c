@@ -26,7 +26,7 @@ struct lua_string {
 	unsigned char type, marks, keyword;
 	unsigned hash;
 	size_t len;
-	_Alignas(8) char bytes[];
+	alignas(8) char bytes[];
 };
 
 struct lua_globals {

@@ -75,7 +75,7 @@ static void set_shield(struct sandbox *s, bool on)
 	atomic_signal_fence(memory_order_seq_cst);
 }
 
-static _Noreturn void escape(struct sandbox *s)
+[[noreturn]] static void escape(struct sandbox *s)
 {
 	set_shield(s, true);
 	siglongjmp(s->escape, 1);
@@ -115,7 +115,7 @@ static void on_tick(void *arg, bool expired)
 
 /* ---- memory ---- */
 
-static _Noreturn void refuse_memory(struct sandbox *s)
+[[noreturn]] static void refuse_memory(struct sandbox *s)
 {
 	if (s->failed == 0)
 		s->failed = err_set(KV_ETOOBIG,

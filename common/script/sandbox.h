@@ -72,7 +72,7 @@ bool sandbox_load(lua_State *lua, struct slice text);
 void sandbox_set_global(lua_State *lua, const char *name);
 
 /* Ends the run with an error code; the script cannot catch that. */
-_Noreturn void sandbox_abort(lua_State *lua, int code);
+[[noreturn]] void sandbox_abort(lua_State *lua, int code);
 
 /* Between these two, the time limit and `pace` take effect only in
  * sandbox_poll(). Calls that allocate in Lua may still end the run. They do not

@@ -25,7 +25,7 @@
 #define sigev_notify_thread_id _sigev_un._tid
 #endif
 
-static _Thread_local struct {
+static thread_local struct {
 	timer_t timer;
 	bool has_timer;
 	volatile uint64_t started_ns, limit_ns;

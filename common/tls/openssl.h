@@ -50,7 +50,7 @@
 
 /* openssl->SSL_new(...) is SSL_new(...). */
 struct openssl {
-#define OPENSSL_MEMBER(name) __typeof__(name) *name;
+#define OPENSSL_MEMBER(name) typeof(name) *name;
 	OPENSSL_FUNCTIONS(OPENSSL_MEMBER)
 #undef OPENSSL_MEMBER
 };

@@ -15,7 +15,7 @@ bool txn_pace_slow(struct txn *t)
 	return r != 0;
 }
 
-_Thread_local volatile sig_atomic_t txn_interrupt;
+thread_local volatile sig_atomic_t txn_interrupt;
 
 bool txn_fail_interrupted(struct txn *t)
 {

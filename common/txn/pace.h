@@ -32,7 +32,7 @@ static inline bool txn_pace(struct txn *t, uint64_t units)
 
 /* A signal handler may set it. Its owner clears it, and rolls the transaction
  * back if it has changed anything. */
-extern _Thread_local volatile sig_atomic_t txn_interrupt;
+extern thread_local volatile sig_atomic_t txn_interrupt;
 
 /* Sets txn.failed to KV_ETOOBIG, and returns true. */
 bool txn_fail_interrupted(struct txn *t);

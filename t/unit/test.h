@@ -40,7 +40,7 @@ static inline unsigned test_rounds(unsigned n)
 
 static jmp_buf test_failed;
 
-__attribute__((noreturn, format(printf, 3, 4))) static inline void test_fail(
+[[noreturn]] __attribute__((format(printf, 3, 4))) static inline void test_fail(
 	const char *file, int line, const char *fmt, ...)
 {
 	va_list ap;

@@ -24,7 +24,7 @@ struct coroutine {
 	sem_t resumed, yielded;
 };
 
-_Thread_local struct coroutine *coroutine_running;
+thread_local struct coroutine *coroutine_running;
 
 static void await(sem_t *s)
 {

@@ -32,7 +32,7 @@ int coroutine_resume(struct coroutine **c, size_t quantum);
 void coroutine_cancel(struct coroutine **c);
 
 /* The one that this thread runs, or NULL. */
-extern _Thread_local struct coroutine *coroutine_running;
+extern thread_local struct coroutine *coroutine_running;
 
 /* Within a coroutine. Data that others use must be consistent at this point.
  * 0, or KV_EUNAVAILABLE if it is cancelled. */

@@ -20,7 +20,7 @@ typedef bool heap_before_fn(const void *a, const void *b);
 __attribute__((always_inline)) static inline void heap_sift_down(
 	void *heap, size_t n, size_t size, size_t i, heap_before_fn *before)
 {
-	_Alignas(max_align_t) char moved[HEAP_ITEM_MAX];
+	alignas(max_align_t) char moved[HEAP_ITEM_MAX];
 	char *items = heap;
 
 	assert(size <= sizeof(moved));

@@ -340,7 +340,7 @@ static void check_message(struct sim_node *n, const struct sim_node *to,
 			if (flags & QUORUM_FIRST_HAND)
 				note_write(n, pack);
 		}
-		/* fallthrough */
+		[[fallthrough]];
 	case QUORUM_ASK:
 		if (!find_question(n, id, &question))
 			keep_question(n, id, payload);

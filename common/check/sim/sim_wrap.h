@@ -16,8 +16,8 @@
 #include "check/sim/sim_impl.h"
 
 /* Defines the replacement of a function, with the type of the original. */
-#define WRAP(type, name, ...)                          \
-	__typeof__(name) __real_##name, __wrap_##name; \
+#define WRAP(type, name, ...)                      \
+	typeof(name) __real_##name, __wrap_##name; \
 	type __wrap_##name(__VA_ARGS__)
 
 /* uv_handle_t.flags */

@@ -199,7 +199,7 @@ static void print_rest(struct capture *c)
 }
 
 /* After fork(), so it is async-signal-safe. */
-static _Noreturn void forward(int from, int to)
+[[noreturn]] static void forward(int from, int to)
 {
 	char block[BLOCK];
 	sigset_t none;

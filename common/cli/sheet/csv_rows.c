@@ -33,7 +33,7 @@
 	X(csv_set_space_func) \
 	X(csv_set_blk_size)
 
-#define POINTER(name) __typeof__(name) *(name);
+#define POINTER(name) typeof(name) *(name);
 static struct libcsv {
 	LIBCSV_FUNCTIONS(POINTER)
 } lib;

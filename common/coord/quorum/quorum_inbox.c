@@ -122,7 +122,7 @@ static bool handle(struct quorum *q, const struct inbound *m)
 	case QUORUM_REFUSED:
 		if (!quorum_take_u8(&payload, &refusal))
 			break;
-		/* fallthrough */
+		[[fallthrough]];
 	case QUORUM_STORED:
 		quorum_stored(q, m->from, m->id, refusal);
 		break;

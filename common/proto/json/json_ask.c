@@ -354,7 +354,7 @@ void json_request_write(struct buf *out, const struct request *req,
 		break;
 	case OP_ADD:
 		buf_printf(out, ",\"by\":\"%" PRId64 "\"", req->by);
-		/* fallthrough */
+		[[fallthrough]];
 	case OP_TOUCH:
 	case OP_SET:
 	case OP_APPEND:
@@ -375,7 +375,7 @@ void json_request_write(struct buf *out, const struct request *req,
 		break;
 	case OP_LOCKS:
 		write_job(out, &req->job);
-		/* fallthrough */
+		[[fallthrough]];
 	case OP_SCAN:
 	case OP_COUNT:
 		write_range(out, req);

@@ -233,7 +233,7 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 	case OP_PUSH:
 		buf_append_char(out, ',');
 		json_write_bytes(out, "key", r->made);
-		/* fallthrough */
+		[[fallthrough]];
 	case OP_LOCK:
 	case OP_SET:
 		buf_append_char(out, ',');

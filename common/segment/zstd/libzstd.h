@@ -27,7 +27,7 @@
 	F(ZDICT_trainFromBuffer)
 /* clang-format on */
 
-#define ZSTD_POINTER(name) __typeof__(name) *(name);
+#define ZSTD_POINTER(name) typeof(name) *(name);
 struct zstd {
 	ZSTD_FUNCTIONS(ZSTD_POINTER)
 };

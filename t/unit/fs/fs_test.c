@@ -257,7 +257,7 @@ static unsigned cached(const char *name)
 
 static void a_direct_read_leaves_the_cache_alone(void)
 {
-	static _Alignas(FS_DIRECT_ALIGN) char buf[(PAGES + 1) * PAGE_MAX];
+	static alignas(FS_DIRECT_ALIGN) char buf[(PAGES + 1) * PAGE_MAX];
 	bool possible;
 	struct file *f, *direct;
 	int fd;

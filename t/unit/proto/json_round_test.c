@@ -105,7 +105,7 @@ static void random_request(struct request *r, struct change *changes,
 		break;
 	case OP_ADD:
 		r->by = (int64_t)random_u64();
-		/* fallthrough */
+		[[fallthrough]];
 	case OP_SET:
 	case OP_APPEND:
 	case OP_PUSH:
@@ -141,7 +141,7 @@ static void random_request(struct request *r, struct change *changes,
 		r->range.reverse = random_u64() % 2;
 		r->range.keys_only = random_u64() % 2;
 		r->cursor = slice_str(random_u64() % 2 ? "k6162" : "");
-		/* fallthrough */
+		[[fallthrough]];
 	case OP_COUNT:
 		r->range.prefix = random_bytes(0, 30);
 		r->range.from = random_bytes(0, 30);

@@ -16,8 +16,8 @@
 static struct simfs *sim;
 static uint64_t decoded, sorts, written;
 
-#define WRAP(type, name, ...)                          \
-	__typeof__(name) __real_##name, __wrap_##name; \
+#define WRAP(type, name, ...)                      \
+	typeof(name) __real_##name, __wrap_##name; \
 	type __wrap_##name(__VA_ARGS__)
 
 WRAP(bool, index_entry_take, struct index_coder *c, struct slice *in)

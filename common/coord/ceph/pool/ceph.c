@@ -47,7 +47,7 @@
 /* clang-format on */
 
 /* librados.connect(...) is rados_connect(...). */
-#define MEMBER(name) __typeof__(rados_##name) *name;
+#define MEMBER(name) typeof(rados_##name) *name;
 static struct librados {
 	FUNCTIONS(MEMBER)
 } librados;

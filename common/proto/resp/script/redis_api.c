@@ -30,7 +30,7 @@ static int raise_error(lua_State *lua, const char *text)
 	return lua_error(lua);
 }
 
-static _Noreturn void abort_script(lua_State *lua, struct eval *e, int code)
+[[noreturn]] static void abort_script(lua_State *lua, struct eval *e, int code)
 {
 	e->aborted = true;
 	sandbox_abort(lua, code);

@@ -26,7 +26,7 @@
 #define REPLY_KEEP ((size_t)64 << 10)
 #define NS_PER_MS UINT64_C(1000000)
 
-static _Thread_local struct {
+static thread_local struct {
 	bool counted;
 	uint64_t spent_ns; /* of short scripts, only their CPU time */
 	uint64_t elapsed_ns;
