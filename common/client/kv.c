@@ -12,7 +12,6 @@
 #include "client/client.h"
 #include "client/failover.h"
 #include "client/open.h"
-#include "client/refusal.h"
 #include "fs/flags.h"
 #include "fs/holders.h"
 #include "fs/turn.h"
@@ -277,7 +276,7 @@ static int ask_transport(kv *db, const struct request *req, struct reply *reply)
 			err_set(r, "%s",
 				reply->message != NULL ? reply->message
 						       : kv_strerror(r));
-		err_because(refusal_cause(reply), r);
+		err_because(reply->cause, r);
 	}
 	if (r == 0)
 		note_lag(&db->lag, reply);

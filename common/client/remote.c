@@ -37,7 +37,6 @@
 #include "base/inet.h"
 #include "client/autostart.h"
 #include "client/dial.h"
-#include "client/refusal.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
 #include "types/part.h"
@@ -459,7 +458,7 @@ static int exchange(struct remote *r, const struct request *req,
 	int code = round_trip(r, req, deadline_ms, reply, again);
 
 	if (code != 0 || reply->code == 0 || r->ahead == 0 ||
-	    refusal_cause(reply) != CAUSE_BAD_CURSOR)
+	    reply->cause != CAUSE_BAD_CURSOR)
 		return code;
 	r->lacks_next = true;
 	return round_trip(r, req, deadline_ms, reply, again);

@@ -5,7 +5,6 @@
 
 #include "base/err.h"
 #include "base/secret.h"
-#include "client/refusal.h"
 #include "proto/json/json.h"
 
 #include <stdlib.h>
@@ -57,7 +56,7 @@ static int read_json(const char *server, struct slice text)
 	text.len--; /* the end of the line */
 	r = json_reply_parse(arena, text, OP_AUTH, 0, &reply);
 	if (r == 0 && reply.code != 0)
-		r = err_because(refusal_cause(&reply),
+		r = err_because(reply.cause,
 				refused(server, reply.code, reply.message));
 	arena_free(arena);
 	return r;

@@ -280,6 +280,7 @@ static void on_locks(void *arg, const struct request *sent,
 	}
 	end(b, &(struct reply){.op = OP_UNLOCK,
 			       .code = reply->code,
+			       .cause = reply->cause,
 			       .message = reply->message,
 			       .count = b->count});
 }

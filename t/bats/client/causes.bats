@@ -1,5 +1,5 @@
 # causes.bats - the cause of an error reaches the program that acts on it.
-# t/unit/client/refusal_test.c checks how replies are classified.
+# t/unit/client/cause_test.c checks the causes of operations.
 # shellcheck disable=SC2016,SC2154 # for the shells that it starts; the helper
 
 setup() {
@@ -10,6 +10,31 @@ setup() {
 }
 
 is_missing() { ! kv-get "$1"; }
+
+# has_cause CAUSE REQUEST - the server at $KV_ADDR refuses it with that cause.
+has_cause() {
+	assert_equal "$(talk "$2" | jq -r .cause)" "$1"
+}
+
+check_causes() {
+	kv-set s text
+	has_cause not_integer '{"op":"add","key":"s","by":1}'
+	has_cause bad_cursor '{"op":"scan","cursor":"next"}'
+	has_cause lock_lost '{"op":"set","key":"s","value":"","lock":"l","token":"1"}'
+	talk '{"op":"bulk_set","items":[{"key":"h","type":"set","value":["a"]}]}'
+	has_cause wrong_type '{"op":"get","key":"h"}'
+}
+
+# bats test_tags=full
+@test "a server and every node of a Raft cluster name the cause of a refusal" {
+	load ../support/cluster
+	start_server
+	check_causes
+	start_cluster 3
+	for node in n1 n2 n3; do
+		KV_ADDR=unix:$node/kv.sock check_causes
+	done
+}
 
 @test "a supervised server on a read-only file system points to the manual" {
 	mkdir ro

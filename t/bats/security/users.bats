@@ -526,6 +526,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 		export KV_TOKEN_FILE=deploy.token KV_CA=ca.pem
 		kv-set -a 10.0.0.1:7000 colour blue
 		echo "plain $?"
+		echo '{"op":"info"}' | nc -N 10.0.0.1 7000
 		kv-bench load -a 10.0.0.1:7000 --duration 0.1 --keys 1
 		echo "bench $?"
 		kv-set -a tls:10.0.0.1:7000 colour blue
@@ -536,6 +537,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	run -0 unshare "$own_network" bash script
 	assert_line 'plain 77'
 	assert_line --partial 'use tls:HOST:PORT'
+	assert_line --partial '"cause":"needs_tls"'
 	refute_line 'bench 0'
 	assert_line 'encrypted 0'
 }

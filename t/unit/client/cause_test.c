@@ -1,12 +1,11 @@
 /*
- * refusal_test.c - the table of refusal.c against the messages that the code of
- * a server produces; and the life of a cause.
+ * cause_test.c - a failed operation has its cause, which lasts as long as the
+ * message does.
  */
 #include "base/arena.h"
+#include "base/cause.h"
 #include "client/client.h"
-#include "client/refusal.h"
 #include "proto/json/json.h"
-#include "serve/loop/hub.h"
 #include "test.h"
 #include "txn/query.h"
 
@@ -25,7 +24,7 @@ static void refuse(const char *line)
 		"{\"key\":\"not an "
 		"integer\",\"type\":\"set\",\"value\":[\"a\"]}"
 		"]}";
-	char dir[] = "/tmp/refusal_test.XXXXXX", command[64];
+	char dir[] = "/tmp/cause_test.XXXXXX", command[64];
 	struct arena *arena = arena_new();
 	struct request req;
 	struct reply reply;
@@ -78,31 +77,6 @@ static void failed_operations_have_their_causes(void)
 	}
 }
 
-static enum cause classify(int code, const char *message)
-{
-	return refusal_cause(&(struct reply){.code = code, .message = message});
-}
-
-static void only_a_server_that_wants_tls_asks_for_it(void)
-{
-	static struct hub hub;
-
-	hub.options.only_encrypted = true;
-	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)),
-		  CAUSE_NEEDS_TLS);
-	CHECK_INT(classify(KV_EDATA, hub_refuses_far(&hub, false)), CAUSE_NONE);
-	hub.options.only_near = true;
-	CHECK_INT(classify(KV_EPERM, hub_refuses_far(&hub, false)), CAUSE_NONE);
-	CHECK_INT(classify(KV_EPERM, NULL), CAUSE_NONE);
-}
-
-/* steer.bats gets this code and these words from both kinds of cluster. */
-static void a_change_of_members_may_lack_nodes(void)
-{
-	CHECK_INT(classify(KV_ECONDITION, "bring the others back first"),
-		  CAUSE_NODES_DOWN);
-}
-
 static void a_cause_lasts_as_long_as_its_text(void)
 {
 	struct err_saved saved;
@@ -119,6 +93,4 @@ static void a_cause_lasts_as_long_as_its_text(void)
 }
 
 TEST_MAIN(T(failed_operations_have_their_causes),
-	  T(only_a_server_that_wants_tls_asks_for_it),
-	  T(a_change_of_members_may_lack_nodes),
 	  T(a_cause_lasts_as_long_as_its_text))
