@@ -173,7 +173,7 @@ static void find_problems(struct digest *d, const struct node_digest *nd)
 			add_problem(d, nd, signs[i].what,
 				    line_text(nd->info, signs[i].detail));
 	if (state.len != 0 &&
-	    health_read(line_text(nd->info, "state_code"), state) != HEALTH_OK)
+	    health_from_name(line_text(nd->info, "state_code")) != HEALTH_OK)
 		add_problem(d, nd, "", state);
 	else if (slice_eq(line_text(nd->info, "quorum"), slice_str("0")))
 		add_problem(d, nd, "not in contact with a quorum",

@@ -19,10 +19,6 @@ static void read_last_writes(struct cluster_identity *out, const char *name,
 		out->survivor.term = strtoull(text, NULL, 10);
 	else if (strcmp(name, "survivor_index") == 0)
 		out->survivor.index = strtoull(text, NULL, 10);
-	else if (strcmp(name, "last_write") == 0) /* from 0.8.0 */
-		out->last_write = last_write_parse(slice_str(text));
-	else if (strcmp(name, "survivor_last_write") == 0)
-		out->survivor = last_write_parse(slice_str(text));
 }
 
 static bool has_no_cluster(enum health_state state)
@@ -34,7 +30,6 @@ static bool has_no_cluster(enum health_state state)
 
 void identity_read(struct cluster_identity *out, const struct reply *reply)
 {
-	struct slice code = {0}, state = {0};
 	bool serves = true;
 
 	*out = (struct cluster_identity){0};
@@ -56,14 +51,11 @@ void identity_read(struct cluster_identity *out, const struct reply *reply)
 			memcpy(out->leader, text, sizeof(text));
 		else if (strcmp(name, "members") == 0)
 			serves &= members_parse_text(&out->members, value) == 0;
-		else if (strcmp(name, "state") == 0)
-			state = value;
 		else if (strcmp(name, "state_code") == 0)
-			code = value;
+			out->health = health_from_name(value);
 		else
 			read_last_writes(out, name, text);
 	}
-	out->health = health_read(code, state);
 	if (!serves || has_no_cluster(out->health) || out->members.n == 0)
 		out->id = 0;
 }

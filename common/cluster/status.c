@@ -261,9 +261,8 @@ bool status_take_report(struct node_status *node, const struct reply *witness)
 {
 	struct slice state =
 		find_state(find_line(witness, "member_states"), node->name);
-	enum health_state health = health_read(
-		find_state(find_line(witness, "member_codes"), node->name),
-		state);
+	enum health_state health = health_from_name(
+		find_state(find_line(witness, "member_codes"), node->name));
 	struct cluster_identity known;
 	const struct member *member;
 

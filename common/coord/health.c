@@ -20,7 +20,7 @@ static enum health_state decode(struct slice body)
 	unsigned char state;
 
 	if (body.len < 2 || body.data[body.len - 2] != '\0')
-		return health_read(slice_str(""), body);
+		return HEALTH_OTHER;
 	state = (unsigned char)body.data[body.len - 1];
 	return state < HEALTH_STATES ? (enum health_state)state : HEALTH_OTHER;
 }

@@ -71,8 +71,8 @@ enum frame_kind {
 	FRAME_SENTINEL = 17, /* a client has asked the sender for the master */
 	FRAME_PROTOCOL = 18, /* from a leader: the protocol that it writes */
 	FRAME_READERS = 20,  /* the log has had a backup or subscriber */
-	/* body: the text of the sender's state; since protocol 11, a NUL and
-	 * the enum health_state (1) follow. See coord/health.h. */
+	/* body: the text of the sender's state, a NUL and the enum
+	 * health_state (1). See coord/health.h. */
 	FRAME_HEALTH = 25,
 	FRAME_PROBE = 26, /* see peer/link_meter.h */
 	FRAME_ECHO = 27,

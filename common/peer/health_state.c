@@ -46,26 +46,6 @@ static const struct {
 	"in the second of two clusters: to be remounted", false},
 [HEALTH_CONTESTED] = {"contested", "claimed by two clusters: see its log", false},
 };
-
-/* 0.8.0 sends only a text. These are the ones that anything depends on. */
-static const char *const old_texts[HEALTH_STATES] = {
-[HEALTH_OK] = "ok",
-[HEALTH_UNREACHABLE] = "unreachable",
-[HEALTH_UNADDED] = "waiting to be added",
-[HEALTH_WAITING] = "waiting for the other members",
-[HEALTH_FAILED] = "failed",
-[HEALTH_STORE_FAILED] = "store failed",
-[HEALTH_LOST] = "lost its data: to be repaired",
-[HEALTH_COPIED] = "was copied or restored: to be repaired",
-[HEALTH_ROLLED_BACK] = "went back to an older state: to be repaired",
-[HEALTH_DAMAGED] = "has damaged data: to be filled anew",
-[HEALTH_CRIPPLED] = "damaged: to be filled anew",
-[HEALTH_LACKS_ENTRIES] = "damaged: lacks entries that no node it reaches has",
-[HEALTH_LACKS_VALUES] = "damaged: lacks values that no node it reaches has",
-[HEALTH_DAMAGED_VALUES] = "damaged: lacks values; its log names one",
-[HEALTH_SUPERSEDED] = "in the second of two clusters: to be remounted",
-[HEALTH_CONTESTED] = "claimed by two clusters: see its log",
-};
 /* clang-format on */
 
 const char *health_name(enum health_state state)
@@ -86,13 +66,10 @@ bool health_is_loss(enum health_state state)
 	return states[state].is_loss;
 }
 
-enum health_state health_read(struct slice name, struct slice text)
+enum health_state health_from_name(struct slice name)
 {
 	for (unsigned i = 0; i < HEALTH_STATES; i++)
-		if (name.len != 0
-			    ? slice_eq(name, slice_str(states[i].name))
-			    : old_texts[i] != NULL &&
-				      slice_eq(text, slice_str(old_texts[i])))
+		if (slice_eq(name, slice_str(states[i].name)))
 			return (enum health_state)i;
 	return HEALTH_OTHER;
 }

@@ -44,9 +44,7 @@ enum health_state {
 
 const char *health_name(enum health_state state);
 const char *health_text(enum health_state state);
-
-/* The state of that name; if it is empty, the one that 0.8.0 gave that text. */
-enum health_state health_read(struct slice name, struct slice text);
+enum health_state health_from_name(struct slice name);
 
 /* Whether the node neither votes nor leads until somebody repairs it. */
 static inline bool health_awaits_repair(enum health_state state)

@@ -1,5 +1,5 @@
 /*
- * health_test.c - nodes report states, also to and from release 0.8.0.
+ * health_test.c - nodes report their states.
  */
 #include "coord/health.h"
 #include "test.h"
@@ -25,8 +25,7 @@ static void each_state_arrives_with_its_text(void)
 
 		CHECK_INT(r->state, state);
 		CHECK_STR(r->text, health_text(state));
-		CHECK_INT(health_read(slice_str(health_name(state)),
-				      slice_str("ok")),
+		CHECK_INT(health_from_name(slice_str(health_name(state))),
 			  state);
 	}
 }
@@ -36,19 +35,8 @@ static void the_words_of_a_text_decide_nothing(void)
 	CHECK_INT(receive(slice_of("damaged, failed\0\1", 17))->state,
 		  HEALTH_OK);
 	CHECK_INT(receive(slice_of("ok\0\377", 4))->state, HEALTH_OTHER);
-	CHECK_INT(health_read(slice_str("later"), slice_str("ok")),
-		  HEALTH_OTHER);
-}
-
-static void the_exact_texts_of_0_8_0_are_read(void)
-{
-	CHECK_INT(receive(slice_str("ok"))->state, HEALTH_OK);
-	CHECK_INT(receive(slice_str("lost its data: to be repaired"))->state,
-		  HEALTH_LOST);
-	CHECK(health_is_loss(
-		receive(slice_str("damaged: to be filled anew"))->state));
-	CHECK(!health_is_loss(
-		receive(slice_str("damaged: replacing files"))->state));
+	CHECK_INT(receive(slice_str("ok"))->state, HEALTH_OTHER);
+	CHECK_INT(health_from_name(slice_str("later")), HEALTH_OTHER);
 }
 
 static void damage_is_a_loss_but_a_delay_is_not(void)
@@ -63,5 +51,4 @@ static void damage_is_a_loss_but_a_delay_is_not(void)
 
 TEST_MAIN(T(each_state_arrives_with_its_text),
 	  T(the_words_of_a_text_decide_nothing),
-	  T(the_exact_texts_of_0_8_0_are_read),
 	  T(damage_is_a_loss_but_a_delay_is_not))
