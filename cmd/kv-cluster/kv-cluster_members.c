@@ -247,14 +247,6 @@ static struct patient examine(const struct cluster_job *job)
 	return p;
 }
 
-/* Whether the node has its old store still. An erased one has another ID. */
-static bool is_untouched(const struct cluster_job *job,
-			 const struct patient *before)
-{
-	return !before->is_learner && before->id[0] != '\0' &&
-	       strcmp(examine(job).id, before->id) == 0;
-}
-
 /* The leader has gone or changed while it had the node repaired. If the node
  * was erased by then, it is a learner, and the next leader goes on filling it;
  * else the order is given again. */
@@ -289,9 +281,6 @@ int cluster_repair(struct cluster_job *job, struct out *out)
 	struct patient before = examine(job);
 	int r = order_node(job, CLUSTER_REPAIR);
 
-	/* A leader of 0.8.0 first reports the end of an interrupted repair. */
-	if (r == 0 && is_untouched(job, &before))
-		r = order_node(job, CLUSTER_REPAIR);
 	while (r == KV_EUNKNOWN || r == KV_EUNREACHABLE)
 		r = copy_wait_end(&w, go_on_repairing(job, &w, &before));
 	/* Interrupted after the first half: what is left is to add it. */

@@ -12,7 +12,7 @@
  * raises when all members are known to read a higher one
  * (coord/primary/primary_handshake.c). It writes at least PROTOCOL_LOWEST, and
  * refuses peers that cannot read that. It reads the lower ones too: logs hold
- * them, and a new node of 0.8.0 writes 6 until it has met all members.
+ * them, and a new node of 0.9.0 writes 10 until it has met all members.
  *
  *	3-6	kv.raft has the number from 4 on. The log may hold a token floor
  *		from 5 on, and from 6 on prefix tombstones, vectors, commit
@@ -31,11 +31,8 @@
 
 #include "peer/members.h"
 
-#define PROTOCOL_LOWEST 10u
+#define PROTOCOL_LOWEST 11u
 #define PROTOCOL_HIGHEST 11u
-#define PROTOCOL_SURVIVOR 11u
-#define PROTOCOL_CRAMPED 11u
-#define PROTOCOL_RESULTS 11u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -46,8 +43,8 @@ enum frame_kind {
 	 * leave. */
 	FRAME_FORWARD = 4,
 	/* body: the reply, or an error message. That of a bulk write's
-	 * condition is followed by a NUL and the item's index in 8 bytes. Since
-	 * protocol 11, one with an enum cause is followed by a NUL and that, in
+	 * condition is followed by a NUL and the item's index in 8 bytes. One
+	 * with an enum cause is followed by a NUL and that, in
 	 * 1 byte. */
 	FRAME_FORWARDED = 5,
 	/* The members list you with another directory id, as the leader of that
@@ -206,6 +203,7 @@ struct peer_hello {
 	uint64_t dir_id;
 	uint64_t term;
 	unsigned protocol; /* the highest that it reads */
+	unsigned span;	   /* how many protocols below that one it can write */
 	bool established;  /* it has voted or stored something */
 	bool masterless;
 	char name[MEMBER_NAME_MAX + 1];

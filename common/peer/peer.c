@@ -74,10 +74,9 @@ static void put_text(struct buf *out, const char *text)
 
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 {
-	unsigned span = hello->protocol - PROTOCOL_LOWEST;
 	unsigned char lowest[2];
 
-	put_le16(lowest, PROTOCOL_LOWEST);
+	put_le16(lowest, (uint16_t)(hello->protocol - hello->span));
 	buf_append(out, lowest, sizeof(lowest));
 	buf_append(out, hello->nonce, sizeof(hello->nonce));
 	put_u64(out, hello->cluster_id);
@@ -87,7 +86,7 @@ void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 	buf_append_char(out,
 			(char)((hello->established ? FLAG_ESTABLISHED : 0) |
 			       (hello->masterless ? FLAG_MASTERLESS : 0) |
-			       span << SPAN_SHIFT));
+			       hello->span << SPAN_SHIFT));
 	put_u64(out, hello->told.id);
 	put_u64(out, hello->told.dir_id);
 	put_u64(out, hello->told.term);
@@ -180,7 +179,8 @@ int peer_hello_decode(struct peer_hello *hello, struct slice bytes)
 		return err_set(KV_EDATA, "truncated peer handshake");
 	hello->established = ((unsigned char)*p & FLAG_ESTABLISHED) != 0;
 	hello->masterless = ((unsigned char)*p & FLAG_MASTERLESS) != 0;
-	hello->protocol = lowest + ((unsigned char)*p >> SPAN_SHIFT);
+	hello->span = (unsigned char)*p >> SPAN_SHIFT;
+	hello->protocol = lowest + hello->span;
 	r = check_protocols(lowest, hello->protocol);
 	if (r != 0)
 		return r;

@@ -43,7 +43,6 @@ struct load {
 	size_t elements;       /* of its collections; after a check, of all */
 	struct buf collection; /* the key of the first in a dump */
 	bool may_conflict;     /* one of its keys looks generated */
-	bool has_delays;       /* the dump has delayed jobs */
 	/* With a chunk, a large collection takes several writes: */
 	struct change divided;
 	struct part rest; /* its elements that are left */
@@ -293,8 +292,6 @@ static int open_store(struct load *l)
 	l->restore = (struct restore){.db = l->db};
 	if (l->collection.len != 0)
 		r = restore_check_types(&l->restore, buf_slice(&l->collection));
-	if (r == 0 && l->has_delays)
-		r = restore_check_delays(&l->restore);
 	return r != 0 ? r
 		      : restore_raise_floor(&l->restore,
 					    reader_floor(l->reader));
@@ -448,7 +445,6 @@ static int check_all(struct load *l)
 			break;
 		l->elements += change_elements(&change);
 		l->may_conflict |= restore_may_conflict(&change);
-		l->has_delays |= change_due_ms(&change) > now_ms;
 		if (change.part && l->collection.len == 0)
 			buf_append_slice(&l->collection, change.key);
 		l->expired += change.expires_ms - 1 < now_ms &&

@@ -325,32 +325,6 @@ static bool is_delayed(const struct change *c, uint64_t now_ms)
 	return change_due_ms(c) > now_ms;
 }
 
-/* The node protocol of release 0.8.0 is 10. */
-int restore_check_delays(struct restore *r)
-{
-	struct reply reply;
-	bool has_queues;
-	int code = client_has_queues(r->db, &has_queues);
-
-	if (code != 0 || !has_queues || client_is_embedded(r->db))
-		return code;
-	code = client_ask(r->db, &(struct request){.op = OP_INFO}, &reply);
-	for (size_t i = 0; code == 0 && i < reply.ninfo; i++) {
-		const struct info_line *f = &reply.info[i];
-
-		if ((strcmp(f->name, "protocol") == 0 &&
-		     slice_eq(f->text, slice_str("10"))) ||
-		    (strcmp(f->name, "program_version") == 0 &&
-		     slice_eq(f->text, slice_str("0.8.0"))))
-			return err_set(
-				KV_EUSAGE,
-				"restoring delayed jobs requires release "
-				"0.9.0 on every node: finish the upgrade "
-				"first");
-	}
-	return code == KV_EPERM ? 0 : code;
-}
-
 /* A delayed job is never visible without its delay. */
 int restore_store(struct restore *r, struct request *req, struct reply *reply)
 {

@@ -23,9 +23,6 @@ int restore_raise_floor(struct restore *r, uint64_t floor);
 /* Fails if the store cannot hold a collection. It writes nothing to the key. */
 int restore_check_types(struct restore *r, struct slice key);
 
-/* Fails if a node would refuse delayed jobs. It writes nothing. */
-int restore_check_delays(struct restore *r);
-
 /* Whether the record's key ends with a serial number. */
 bool restore_may_conflict(const struct change *c);
 

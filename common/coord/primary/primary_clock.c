@@ -271,10 +271,7 @@ void primary_clock_note_election(struct primary *p,
 
 const struct member *primary_clock_heir(struct primary *p)
 {
-	const struct handshake *met = primary_handshake_of(p, p->clocks.voter);
-
-	if (!p->clocks.is_in_doubt || p->clocks.handover_term == p->core.term ||
-	    met == NULL || met->protocol < PROTOCOL_CLOCKS)
+	if (!p->clocks.is_in_doubt || p->clocks.handover_term == p->core.term)
 		return NULL;
 	return members_find(primary_members(p), p->clocks.voter);
 }

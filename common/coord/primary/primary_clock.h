@@ -18,9 +18,6 @@
 
 #include "coord/primary/primary.h"
 
-/* A node of an earlier protocol goes by its own clock alone. */
-#define PROTOCOL_CLOCKS 11u
-
 struct peer_clock {
 	char name[MEMBER_NAME_MAX + 1]; /* "": unused */
 	uint64_t asked_ms, ask_ms;	/* when last, and when next */

@@ -41,6 +41,7 @@ void primary_hello(const struct replica *r, const char *to,
 				? 0
 				: p->state.term,
 		.protocol = PROTOCOL_HIGHEST,
+		.span = PROTOCOL_HIGHEST - PROTOCOL_LOWEST,
 		.established =
 			p->state.term != 0 || p->state.stored ||
 			(p->store != NULL && store_appended(p->store) != 0),

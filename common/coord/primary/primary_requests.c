@@ -199,13 +199,7 @@ static void take_lock(struct primary *p, const struct request *req,
 {
 	if (p->locks_term != p->core.term)
 		primary_mind_locks(p);
-	if (req->op == OP_TAKE && req->job.results.len != 0 &&
-	    primary_protocol(p) < PROTOCOL_RESULTS)
-		request_refuse(req, fn, arg, KV_EUSAGE,
-			       "job results require release 0.9.0 on every "
-			       "node: finish the upgrade first");
-	else
-		locks_submit(&p->locks, p->now, req, fn, arg);
+	locks_submit(&p->locks, p->now, req, fn, arg);
 }
 
 static void lead(struct primary *p, enum origin from, const struct request *req,

@@ -104,14 +104,12 @@ void primary_fetch_begin(struct primary *p, uint64_t source)
 /* A masterless node would lose its keys too, and they are not in this store. */
 static void ask_for_erasure(struct primary *p, uint64_t source)
 {
-	const struct handshake *met = primary_handshake_of(p, source);
 	struct frame frame = {
 		.kind = FRAME_CRAMPED,
 		.repair = {.node = p->state.id, .dir_id = p->state.dir_id}};
 
 	if (p->options.masterless || p->store == NULL ||
-	    store_appended(p->store) == 0 || met == NULL ||
-	    met->protocol < PROTOCOL_CRAMPED)
+	    store_appended(p->store) == 0)
 		return;
 	frame.repair.capacity = store_import_capacity(p->store);
 	(void)primary_send(p, source, &frame);

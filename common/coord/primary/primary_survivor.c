@@ -47,8 +47,8 @@ bool primary_has_left_out(const struct primary *p,
 	return term > hello->term + (SURVIVOR_TERMS / 2);
 }
 
-/* Only a survivor is a voter under its old ID with another directory. One of
- * protocol 10 refuses the nodes that it has left out only while it leads. */
+/* Only a survivor is a voter under its old ID with another directory. It does
+ * not refuse a node that it is adding, so that node must recognise it. */
 void primary_notice_survivor(struct primary *p, const struct peer_hello *hello)
 {
 	const struct member *m = members_find(primary_members(p), hello->id);
@@ -131,21 +131,15 @@ int primary_record_survival(struct primary *p)
 	return r;
 }
 
-static bool knows_survivors(const struct handshake *met)
-{
-	return met != NULL && met->protocol >= PROTOCOL_SURVIVOR;
-}
-
 void primary_send_survivor(struct primary *p, const struct member *learner)
 {
 	struct last_write w = primary_survivor(p);
 
-	if (knows_survivors(primary_handshake(p, learner->name)))
-		(void)primary_send(p, learner->id,
-				   &(struct frame){
-					   .kind = FRAME_SURVIVOR,
-					   .survivor = {w.term, w.index, w.sum},
-				   });
+	(void)primary_send(p, learner->id,
+			   &(struct frame){
+				   .kind = FRAME_SURVIVOR,
+				   .survivor = {w.term, w.index, w.sum},
+			   });
 }
 
 void primary_take_survivor(struct primary *p, const struct frame *f)
@@ -171,8 +165,7 @@ bool primary_may_be_erased(struct primary *p, const struct raft_message *m)
 {
 	struct membership *own = &p->members;
 
-	if (m->term <= p->state.term + (SURVIVOR_TERMS / 2) ||
-	    !knows_survivors(primary_handshake_of(p, m->from)))
+	if (m->term <= p->state.term + (SURVIVOR_TERMS / 2))
 		return true;
 	/* The leader repeats its message. */
 	if (own->has_newer_writes || own->survivor_ms == 0 ||

@@ -263,10 +263,18 @@ static void a_hello_survives_and_half_of_one_does_not(void)
 
 static void hellos_of_other_releases_are_read_if_a_protocol_is_common(void)
 {
-	struct peer_hello a = {.protocol = PROTOCOL_LOWEST, .name = "n1"};
+	struct peer_hello a = {
+		.protocol = PROTOCOL_LOWEST, .span = 1, .name = "n1"};
 	struct peer_hello b;
 	struct buf bytes = {0};
 
+	/* The last release can also write a protocol that this one cannot. */
+	peer_hello_encode(&a, &bytes);
+	CHECK_INT(peer_hello_decode(&b, buf_slice(&bytes)), 0);
+	CHECK_INT(b.protocol, PROTOCOL_LOWEST);
+	CHECK_INT(b.span, 1);
+	buf_clear(&bytes);
+	a.span = 0;
 	peer_hello_encode(&a, &bytes);
 	CHECK_INT(peer_hello_decode(&b, buf_slice(&bytes)), 0);
 	CHECK_INT(b.protocol, PROTOCOL_LOWEST);

@@ -375,6 +375,7 @@ static void the_messages_between_nodes(void)
 		.dir_id = 3,
 		.term = 4,
 		.protocol = PROTOCOL_HIGHEST,
+		.span = 1,
 		.name = "a",
 		.address = "h:1",
 		.to = "b",
