@@ -95,8 +95,7 @@ static int write_moves(struct retry *t, struct move *moves, size_t n)
 	return out_step(t->out);
 }
 
-/* Looks up the results that the states of these dead letters name. A server
- * that does not know the request is too old to have stored any. */
+/* Looks up the results that the states of these dead letters name. */
 static int find_results(struct retry *t, struct move *moves, size_t n)
 {
 	struct request req = {.op = OP_LOCKS,
@@ -112,7 +111,7 @@ static int find_results(struct retry *t, struct move *moves, size_t n)
 		req.range.limit = n - i;
 		r = client_ask(t->db, &req, &reply);
 		if (r != 0)
-			return r == KV_EDATA ? 0 : r;
+			return r;
 		if (!reply_clone(&page, &reply, &t->memory))
 			return err_no_memory("the dead letters");
 		item = page.items;

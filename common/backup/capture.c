@@ -455,7 +455,7 @@ static int fall_back(struct capture *c, int code)
 	r = profile_read(c->db, &profile);
 	if (r != 0)
 		return r;
-	if (profile.in_ceph && code != KV_EDATA) {
+	if (profile.in_ceph) {
 		code = read_stream(c, profile.id);
 		if (code != KV_EUSAGE || c->heard)
 			return code;
@@ -497,7 +497,7 @@ static int attempt(struct capture *c, size_t nth)
 				 : client_feed(c->db, slice_str(cursor), nth,
 					       on_chunk, c);
 	if (c->db != NULL && !c->heard && !c->archive_failed &&
-	    (r == KV_EUSAGE || r == KV_EPERM || r == KV_EDATA))
+	    (r == KV_EUSAGE || r == KV_EPERM))
 		r = fall_back(c, r);
 	if (r >= 0 && c->heard && resume_point(c) != NULL &&
 	    !c->recorder.in_base)
@@ -643,7 +643,7 @@ int capture_identify(kv *db, uint64_t *id, bool *is_denied)
 	struct profile profile;
 
 	*is_denied = r == KV_EPERM;
-	if (r != KV_EUSAGE && r != KV_EPERM && r != KV_EDATA)
+	if (r != KV_EUSAGE && r != KV_EPERM)
 		return MIN(r, 0);
 	r = profile_read(db, &profile);
 	*id = profile.id;

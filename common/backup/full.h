@@ -1,6 +1,6 @@
 /*
  * full.h - a backup by a scan, for stores without a log to read: masterless
- * clusters, Ceph without a change log, and older releases.
+ * clusters, and Ceph without a change log.
  */
 #ifndef BACKUP_FULL_H
 #define BACKUP_FULL_H

@@ -78,8 +78,6 @@ static int walk(struct deaths *d, kv *db, enum purpose purpose)
 	return r;
 }
 
-/* If a server does not know the request, a later one's deaths cannot be told
- * from earlier ones, so none counts. */
 static int list_dead(struct deaths *d, const struct kv_options *where,
 		     enum purpose purpose)
 {
@@ -89,10 +87,7 @@ static int list_dead(struct deaths *d, const struct kv_options *where,
 	if (r == 0)
 		r = walk(d, db, purpose);
 	kv_close(db);
-	if (r != KV_EDATA)
-		return r;
-	d->earlier = UINT64_MAX;
-	return 0;
+	return r;
 }
 
 /* It reads the files, because a server that starts finds the dead workers.

@@ -203,9 +203,7 @@ static void write_filters(struct buf *out, const struct search_query *q)
 		write_member(out, "count_by", q->count_by);
 	if (q->sum.data != NULL)
 		write_member(out, "sum", q->sum);
-	/* Even if it is empty: an older server would take year(day) for a name.
-	 */
-	if (search_has_rows(q))
+	if (q->summaries.data != NULL)
 		write_member(out, "summaries", q->summaries);
 }
 
