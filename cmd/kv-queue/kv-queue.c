@@ -189,9 +189,6 @@ static void add_queue_options(struct options *o, struct job *job)
 		{"escapes", 0, NULL,
 		 "add --lines: decode escapes, as kv-get prints them",
 		 .given = &job->add.escapes, .commands = "add"},
-		{"raw", 0, NULL,
-		 "add --lines: take lines literally (the default)",
-		 .commands = "add"},
 		{"null", '0', NULL, "add --lines: jobs end with NUL",
 		 .given = &job->add.nul, .commands = "add"},
 		{"new", 0, NULL,
@@ -268,9 +265,6 @@ static void add_options(struct options *o, struct job *job)
 		 "retry a failed job after this time, doubling up to MAX "
 		 "(1,5m)",
 		 .take = take_backoff, .repeats = true, .commands = "work"},
-		{"strict", 0, NULL,
-		 "exit 1 if a job was given up (the default)",
-		 .commands = "work"},
 		{0},
 	};
 	const struct option_row gap[] = {

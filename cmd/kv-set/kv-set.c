@@ -285,8 +285,6 @@ static void add_input_options(struct job *job)
 		 .text = &in->encoding},
 		{"no-quotes", 0, NULL, "csv: quotes are ordinary characters",
 		 .given = &in->unquoted},
-		{"numbers",
-		 .help = "csv: store numbers as numbers (the default)"},
 		{"type", 0, "COLUMN=TYPE",
 		 "csv: text, number, decimal-point, decimal-comma, "
 		 "or dates as dmy or mdy",

@@ -253,7 +253,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	assert_equal "$(kv-ls)" $'1\t1\tapp:\n600\t~600\tspread:\n1000\t~5000\t{u}:'
 	[ "$(kv-env -p app: printenv N)" = 2 ]
 	job=$(kv-queue add '{q}:job:' x)
-	run -1 kv-queue work --strict --tries 1 --dead '{q}:dead:' '{q}:job:' false
+	run -1 kv-queue work --tries 1 --dead '{q}:dead:' '{q}:job:' false
 	[ "$(kv-queue list -j '{q}:dead:' | jq .exit_status)" = 1 ]
 	[ "$(kv-queue retry --dead '{q}:dead:' '{q}:job:')" = "$job" ]
 	kv-lock --hold 1h nightly true

@@ -111,7 +111,6 @@ static const char *const names[FIELDS] = {
 	[FIELD_SUM] = "sum",
 	[FIELD_SUMMARIES] = "summaries",
 	[FIELD_ROW] = "row",
-	[FIELD_QUOTED_NAMES] = "quoted_names",
 	[FIELD_SUMMED] = "summed",
 	[FIELD_SKIPPED] = "skipped",
 	[FIELD_BYTES] = "bytes",

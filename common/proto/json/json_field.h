@@ -79,7 +79,6 @@ enum json_field {
 	FIELD_COUNT_BY,
 	FIELD_SUM,
 	FIELD_SUMMARIES,
-	FIELD_QUOTED_NAMES,
 	/* Of replies */
 	FIELD_OK,
 	FIELD_FOUND,

@@ -90,10 +90,7 @@ static int read_where(const struct json_fields *f, struct search_query *q)
 static int read_filters(const struct json_fields *f, struct search_query *q)
 {
 	int code = json_field_given(f, FIELD_WHERE) ? read_where(f, q) : 0;
-	bool quoted_names; /* accepted, and has no effect */
 
-	if (code == 0)
-		code = json_field_bool(f, FIELD_QUOTED_NAMES, &quoted_names);
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_SUM, WHERE_BYTES_MAX, &q->sum);
 	if (code == 0)

@@ -32,6 +32,16 @@ setup() {
 	done
 }
 
+@test "the options that had no effect are refused, and nothing is stored" {
+	run -2 kv-queue work -d s --strict q: true
+	assert_output --partial --strict
+	run -2 kv-queue add -d s --lines --raw q: <<<job
+	assert_output --partial --raw
+	run -2 kv-set -d s --bulk --format csv --numbers <<<$'n\n1'
+	assert_output --partial --numbers
+	[ ! -e s ]
+}
+
 @test "an option without its argument exits 2" {
 	run -2 kv-get -d
 	run -2 kv-set -a
@@ -177,7 +187,7 @@ without_o_tmpfile() {
 @test "pipes are buffered in a directory without O_TMPFILE" {
 	strace -o /dev/null true || skip "strace may not trace here"
 	mkdir spool
-	without_o_tmpfile kv-set -d new -b --format csv --key id --numbers \
+	without_o_tmpfile kv-set -d new -b --format csv --key id \
 		< <(echo id; seq -f 'k%0200.0f' 25000)
 	grep -q 'O_TMPFILE.*INJECTED' trace
 	[ "$(kv-get -d new --count)" = 25000 ]

@@ -40,14 +40,14 @@ serve() {
 	serve
 	first=$(kv-queue add job: bad)
 	echo good | kv-queue add job: -
-	run -1 kv-queue work --strict --tries 1 --dead dead: job: \
+	run -1 kv-queue work --tries 1 --dead dead: job: \
 		sh -c 'grep good || exit 3'
 	restart_server
 	[ "$(kv-queue list --json dead: | jq .exit_status)" = 3 ]
 	run -1 kv-queue retry --dead dead: job: dead:none
 	[ "$(kv-queue retry --dead dead: job:)" = "$first" ]
 	run -1 kv-queue list dead:
-	run -0 kv-queue work --strict job: sh -c 'echo "$KV_ATTEMPT $(cat)"'
+	run -0 kv-queue work job: sh -c 'echo "$KV_ATTEMPT $(cat)"'
 	assert_output '1 bad'
 }
 

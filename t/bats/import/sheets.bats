@@ -102,7 +102,7 @@ keeps() {
 	mkdir small
 	unshare -rm mount -t tmpfs none small || skip 'cannot mount a tmpfs'
 	run -0 unshare -rm sh -c 'mount -t tmpfs -o size=1m none small &&
-		cat in.csv | TMPDIR=small kv-set -d t -b --format csv --key id --numbers'
+		cat in.csv | TMPDIR=small kv-set -d t -b --format csv --key id'
 	assert_output --partial 'in memory'
 	import -d t --dry-run in.csv
 }

@@ -157,7 +157,7 @@ accepted() {
 
 @test "--give-up-on ends only the jobs with that status" {
 	add 3 4 5
-	run -1 kv-queue work --give-up-on 3 --give-up-on 5 --strict --backoff 0 --arg q: \
+	run -1 kv-queue work --give-up-on 3 --give-up-on 5 --backoff 0 --arg q: \
 		sh -c '[ "$KV_ATTEMPT" = 3 ] || exit "$1"' sh
 	assert_equal "$(kv-get --values --prefix dead:q: | xargs)" '3 5'
 	run -2 kv-queue work --give-up-on 0 q: true

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# kv-queue in place of xargs: --raw, -I, list --values and wait.
+# kv-queue in place of xargs: -I, list --values and wait.
 # shellcheck disable=SC2016,SC2154 # jobs for no shell; the helper sets $store
 
 setup() {

@@ -132,9 +132,9 @@ END
 	done
 }
 
-@test "CSV compares and sorts, and --numbers is still accepted" {
+@test "CSV compares and sorts" {
 	printf 'id,age\n007,36\nb,9.50\nc,100\nd,\ne,1 \n' >people.csv
-	kv-set -d s --bulk --key id --numbers people.csv
+	kv-set -d s --bulk --key id people.csv
 	assert_equal "$(kv-get -d s 007)" '{"id":"007","age":36}'
 	assert_equal "$(kv-search -d s -w 'age>0' --sort age | xargs)" 'e b 007 c'
 }
