@@ -64,6 +64,7 @@ CC := gcc
 endif
 # Clang builds the sanitized, covered and Arm programs, and runs the linters.
 CLANG ?= clang-22
+with_clang = CC=$(CLANG) LDFLAGS='$(LDFLAGS) -fuse-ld=lld-22'
 # The shell evaluates the condition, and takes an undefined macro for 0.
 IS_RECENT := $(shell echo $$(($$(echo '__GNUC__ >= 16 || __clang_major__ >= 22' | \
 	$(CC) -E -P -x c - 2>/dev/null || echo 0))))
@@ -397,10 +398,9 @@ rados-build: all $(if $(filter yes,$(CEPH)),$(BUILD)/t/races_test $(BUILD)/t/jou
 $(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.o $(LIB)
 	$(LINK) $^ $(LDLIBS_ALL) -o $@
 
-# $(call asan,BUILD,FLAGS). Clang does not define the macro by itself, and its
-# pointer-overflow check rejects NULL + 0, which empty slices rely on.
-asan = BUILD=$(1) CC=clang LDFLAGS='$(LDFLAGS) -fuse-ld=lld' UNIT_OPT=-O0 \
-	CFLAGS='-O1 -g1 -fno-omit-frame-pointer -D__SANITIZE_ADDRESS__' \
+# $(call asan,BUILD,FLAGS). Clang's pointer-overflow check rejects NULL + 0, which
+# empty slices rely on.
+asan = BUILD=$(1) $(with_clang) UNIT_OPT=-O0 CFLAGS='-O1 -g1 -fno-omit-frame-pointer' \
 	CFLAGS_EXTRA='-fno-sanitize-recover=all -fsanitize=address,undefined \
 	-fno-sanitize=pointer-overflow $(2)'
 
@@ -557,7 +557,7 @@ STORE_TESTS = $(patsubst %.c,build/coverage/t/%,$(notdir $(wildcard \
 
 # Each program maps its counters from a file (%c), so they survive SIGKILL. Clang
 # would ignore conditions such as TAILQ_EMPTY() if they came from system headers.
-covered = BUILD=build/coverage CC=clang LDFLAGS='$(LDFLAGS) -fuse-ld=lld' UNIT_OPT=-O0 \
+covered = BUILD=build/coverage $(with_clang) UNIT_OPT=-O0 \
 	CFLAGS='-O2 -fcoverage-mapping -fprofile-list=$(CURDIR)/build/coverage/sources \
 	-fprofile-update=atomic -mllvm -runtime-counter-relocation \
 	--no-system-header-prefix=sys/' \
@@ -730,13 +730,13 @@ check-image:
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/run t/image/image.bats t/image/apiserver.bats t/image/cluster
 
-# The linters. Each is a target of its own: "make lint-cppcheck". Those that
+# The linters. Each is a target of its own: "make lint-tidy". Those that
 # take one file at a time check only FILES. With SINCE=COMMIT, those are the
 # files that differ from it, and their includers.
 
 FILES = $(eval FILES := $$(shell t/lint/files $(SINCE)))$(if \
 	$(filter 0,$(.SHELLSTATUS)),$(FILES),$(error cannot list the files to lint))
-SOURCE_LINTS = python pages length mutants tree format assertions scripts clang cppcheck tidy
+SOURCE_LINTS = python pages length mutants tree format assertions scripts arm tidy
 BUILD_LINTS = gcc layers linkage options
 LINTS = $(SOURCE_LINTS) $(BUILD_LINTS)
 
@@ -756,25 +756,18 @@ lint-gcc: all
 		$(if $(filter -Werror,$(CFLAGS_EXTRA)),,CFLAGS_EXTRA=-Werror) \
 		$(patsubst %.c,$(WERROR_BUILD)/%.o,$(filter $(SRC),$(FILES)))
 
-lint-clang:
-	@echo "lint: warnings of clang"
-	@echo $(filter $(SRC),$(FILES)) | xargs -r clang -fsyntax-only \
+# Clang's warnings, for 64-bit Arm. The libraries' headers are this machine's.
+lint-arm:
+	@echo "lint: warnings of clang, for Arm"
+	@echo $(filter $(SRC),$(FILES)) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
+		--target=aarch64-linux-gnu -idirafter /usr/include/$$(uname -m)-linux-gnu \
 		$(LUA_FIRST) $(CPPFLAGS_ALL) $(WARNINGS) -Werror
-
-lint-cppcheck:
-	@echo "lint: cppcheck"
-	@mkdir -p build/cppcheck
-	@echo $(filter $(COMMON_SRC) $(CMD_SRC),$(FILES)) | \
-		xargs -r cppcheck --quiet --std=c11 --enable=warning,performance,portability \
-		--inline-suppr --suppressions-list=t/lint/cppcheck.txt \
-		--library=t/lint/queue.cfg --cppcheck-build-dir=build/cppcheck --error-exitcode=1 \
-		-D_GNU_SOURCE -DKV_VERSION='""' -Icommon
 
 # Those of the files $(2) whose first line names the interpreter $(1).
 run_by = $(shell awk '/^.!\/.*$(1)/ { print FILENAME } { nextfile }' $(2) </dev/null)
 
 # clang-tidy and flake8 check every file that t/lint/exempt.txt does not list.
-CLANG_TIDY ?= clang-tidy
+CLANG_TIDY ?= clang-tidy-22
 # How far the static analyzer explores each function. Clang's default, 225000,
 # takes three times as long.
 TIDY_NODES ?= 25000

@@ -509,7 +509,6 @@ bool segment_index_filter_is_sound(const struct segment_index *ix)
  * time, so the next block need not be verified. */
 static bool is_near(const struct index_reader *r, struct slice key)
 {
-	/* cppcheck-suppress ctuuninitvar ; `ix` is always set */
 	return r->ix != NULL &&
 	       (r->block == r->ix->nblocks ||
 		slice_cmp(key, first_key(r->ix, r->block)) < 0);

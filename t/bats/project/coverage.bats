@@ -6,10 +6,10 @@ setup() {
 	load ../support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 	export DEPS=no
-	command -v git llvm-cov ld.lld clang >found || true
-	[ "$(wc -l <found)" = 4 ] || skip 'git, clang, lld or llvm is not installed'
-	clang -fprofile-instr-generate -x c - <<<'int main(void) { return 0; }' ||
-		skip 'libclang-rt-dev is not installed'
+	command -v git llvm-cov-22 ld.lld-22 clang-22 >found || true
+	[ "$(wc -l <found)" = 4 ] || skip 'git, or clang, lld or llvm 22, is not installed'
+	clang-22 -fprofile-instr-generate -x c - <<<'int main(void) { return 0; }' ||
+		skip 'libclang-rt-22-dev is not installed'
 	mkdir -p tree/{cmd/kv-{toy,same},common/base,t/bats}
 	cd "$source_dir" || exit
 	cp --parents Makefile cmd/install/libraries common/base/banned.h t/{coverage,deps,run} \

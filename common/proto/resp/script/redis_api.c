@@ -82,7 +82,6 @@ static void copy_words(lua_State *lua, struct eval *e, struct call *c)
 	words = call_alloc(c, size);
 	if (words == NULL)
 		abort_script(lua, e, c->failed);
-	// cppcheck-suppress nullPointerArithmeticRedundantCheck
 	to = (char *)(words + c->argc);
 	for (size_t i = 0; i < c->argc; i++) {
 		struct slice word = script_string(lua, (int)i + 1);
