@@ -72,9 +72,9 @@ ifneq ($(and $(filter-out clean uninstall,$(or $(MAKECMDGOALS),all)),$(filter 0,
 $(error kv requires GCC 16 or later, which '$(CC)' is not: set CC to one, as the README describes)
 endif
 
-VERSION := 0.9.0
+VERSION := 0.10.0
 # Its suites must still pass; see t/releases.
-LAST_RELEASE := 4256d8bc
+LAST_RELEASE := 1a280250
 # How much of the full tier CI runs for each change.
 CI_SAMPLES := KV_SIM_SEEDS=400 KV_CRASHTEST_STATES=10000
 # Changes only if kv.h breaks programs that are already linked.

@@ -1,12 +1,12 @@
 #!/usr/bin/env bats
-# A cluster of 0.6.0 is upgraded on slow links, under clients of both releases.
-# That is the last release with an older node protocol.
+# A cluster of the last release is upgraded on slow links, under clients of both
+# releases.
 # bats file_tags=full
 # shellcheck disable=SC2154 # network.bash sets variables
 
 setup_file() {
 	load ../releases/older
-	build_older c6c0417a
+	build_older
 }
 
 setup() {
@@ -45,9 +45,9 @@ check_clients() {
 	assert_equal "$(on 4 kv-ls row | cut -f 1)" 2200
 }
 
-has_protocol() {
+is_upgraded() {
 	send_lines "unix:n$1/kv.sock" "{\"op\":\"auth\",\"token\":\"$(<conf/admin.token)\"}" \
-		'{"op":"info"}' | grep -q "\"protocol\":10"
+		'{"op":"info"}' | grep -q "\"program_version\":\"$(kv-serve --version | cut -d ' ' -f 2)\""
 }
 
 upgrade() {
@@ -72,7 +72,7 @@ upgrade() {
 	done
 	touch enough
 	wait "${writers[@]}"
-	for n in 1 2 3; do eventually has_protocol $n; done
+	for n in 1 2 3; do eventually is_upgraded $n; done
 	on 1 kv-get --prefix '' --keys >stored
 	run -1 grep -vxFf stored old new
 }

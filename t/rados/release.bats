@@ -1,10 +1,11 @@
 #!/usr/bin/env bats
-# Front ends of release 0.2.0 beside this one.
+# What earlier releases stored in Ceph opens whole, and front ends of the last
+# release work beside those of this one.
 # shellcheck disable=SC2154 # the helper sets variables
 
 setup_file() {
 	load ../releases/older
-	build_older 9ea31c7
+	build_older
 }
 
 setup() {
@@ -12,16 +13,15 @@ setup() {
 	load ../releases/older
 	load front_ends
 	cd "$BATS_TEST_TMPDIR" || exit
-	need_older
 }
 
-# start_older [OPTION...] - in the directory "old".
-start_older() {
-	PATH=$OLDER/build:$PATH store=old without_log start_server \
-		--rados "$pool-s" "$@"
+# import_layout_1 NAME - chooses a store that a front end of 0.2.0 has written.
+# The fixture has "rados export" of its namespace, and its records in NAME.tsv.
+import_layout_1() {
+	tar -xf "$source_dir/t/releases/9ea31c7-ceph.tar.gz"
+	namespace=$1 pool=$KV_TEST_POOL/$1
+	objects import "$1.rados"
 }
-
-has_split() { [ "$(KV_ADDR=unix:old/kv.sock server_info splits)" -ge 3 ]; }
 
 copies() {
 	local object
@@ -33,56 +33,45 @@ copies() {
 
 has_no_strays() { [ "$(copies)" = 8 ]; }
 
-@test "a store of the older release opens whole, and gets a log" {
-	start_older
-	numbers 100 | kv-set --bulk --per-tag
-	head -c 100000 /dev/zero | tr '\0' x | kv-set large -
-	dump >before
-	stop_server
+@test "a store of layout 1 opens whole, and gets a log" {
+	import_layout_1 plain
 	start_server
-	dump | cmp - before
-	kv-watch --once | tail -n +2 | cut -f 3- | cmp - before
+	dump | cmp - plain.tsv
+	kv-watch --once | tail -n +2 | cut -f 3- | cmp - plain.tsv
 }
 
-@test "an older front end cannot write past the log, or start" {
-	start_older
-	kv-set k old
-	start_server
-	for key in k $(seq 30); do
-		run -65 kv-set -d old "$key" unlogged
-	done
-	[ "$(dump)" = $'k\told' ]
-	PATH=$OLDER/build:$PATH run ! kv-serve --port 0 --rados "$pool-s"
-	assert_output --partial 'needs a newer release'
-}
-
-@test "numbered databases stay whole while an older front end splits the buckets" {
-	start_older --buckets 1 --bucket-keys 24
+# A later front end stored eight locks and 20 keys of database 3. Then the one of
+# 0.2.0 split the buckets, which copied each lock to both halves.
+@test "locks and numbered databases are whole after splits by 0.2.0" {
+	import_layout_1 split
+	[ "$(copies)" -gt 8 ]
 	without_log start_server
-	numbers 20 | kv-set --db 3 --bulk --per-tag
-	numbers 200 | kv-set -d old --bulk --per-tag
-	eventually has_split
+	dump | cmp - split.tsv
 	[ "$(kv-get --db 3 --count)" = 20 ]
 	[ "$(redis-cli -p "$port" dbsize)" = 200 ]
-}
-
-@test "locks hold while an older front end splits the buckets" {
-	start_older --buckets 1 --bucket-keys 24
-	without_log start_server
-	for name in a b c d '{e}1' '{f}1' '{g}1' '{h}1'; do
-		talk "{\"op\":\"lock\",\"key\":\"$name\",\"value\":\"me\",\"ttl\":600}"
-	done
-	kv-lock --list >before
-	numbers 200 | kv-set -d old --bulk --per-tag
-	eventually has_split
-	[ "$(kv-get -d old --count)" = 200 ]
-	kv-lock --list | cmp - before
+	kv-lock --list | cmp - split.locks
 	while read -r name _; do
 		run -1 kv-lock -n "$name" true
-	done <before
+	done <split.locks
 	talk '{"op":"unlock","key":"a","value":"me"}'
-	kv-lock --list | cmp - <(tail -n +2 before)
+	kv-lock --list | cmp - <(tail -n +2 split.locks)
 	talk '{"op":"lock","key":"a","value":"me","ttl":600}'
 	store=t without_log start_server --rados "$pool-s" --sweep 1
 	eventually has_no_strays
+}
+
+@test "front ends of the last release and this one share keys, jobs and results" {
+	need_older
+	PATH=$OLDER/build:$PATH store=old start_server --rados "$pool-s"
+	numbers 100 | kv-set --bulk --per-tag
+	head -c 100000 /dev/zero | tr '\0' x | kv-set large -
+	printf '%s\n' good bad | kv-queue add --lines '{q}:job:'
+	run -1 kv-queue work --tries 1 --results '{q}:done:' '{q}:job:' grep -q good
+	dump >before
+	start_server
+	dump | cmp - before
+	kv-queue retry '{q}:job:'
+	kv-queue work --results '{q}:done:' '{q}:job:' true
+	assert_equal "$(kv-get -d old -v -p '{q}:done:' | jq .status | xargs)" '0 0'
+	dump -d old | cmp - <(dump)
 }

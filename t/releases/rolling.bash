@@ -127,13 +127,3 @@ check_writes() {
 		eventually has_writes -a "127.0.0.1:${ports[$node]}" --stale
 	done
 }
-
-# refuse_older [OPTION...] - the older release leaves n1's directory alone.
-refuse_older() {
-	stop_node n1
-	run -65 env PATH="$OLDER/build:$PATH" kv-serve -d n1 --node n1 \
-		--members "$members" --secret-file secret "$@"
-	assert_output --partial "it uses protocol $protocol"
-	start_node n1 "$@"
-	await_writes
-}

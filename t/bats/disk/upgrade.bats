@@ -9,7 +9,8 @@ format4=9cd5e455
 protocol8=c8bf3ac1
 protocol9=c6c0417a
 protocol10=1de3ffd6
-last=4256d8bc
+archive2=4256d8bc
+format5=1a280250
 
 setup() {
 	load ../support/helper
@@ -399,15 +400,16 @@ check_compressed() {
 	serve_cluster masterless
 }
 
+# bats test_tags=full
 @test "the stores, the dump and the archive of 0.8.0 are whole" {
-	unpack $last
+	unpack $archive2
 	check_store_dump_and_archive
 	check_compressed
 }
 
 # bats test_tags=full
 @test "a Raft cluster of 0.8.0 starts with all its data" {
-	unpack $last
+	unpack $archive2
 	declare_moved primary
 	serve_cluster primary
 	has_types primary primary/n1/kv.sock
@@ -415,7 +417,100 @@ check_compressed() {
 
 # bats test_tags=full
 @test "a masterless cluster of 0.8.0 starts with all its data" {
-	unpack $last
+	unpack $archive2
 	declare_moved masterless
 	serve_cluster masterless
+}
+
+# has_jobs NAME [DIR] - it has that fixture's delayed job and dead letters.
+has_jobs() {
+	local queue
+
+	for queue in mail: dead:mail:; do
+		kv-queue list -d "${2:-$1}" -t 60 --json $queue
+	done | cmp - "$1.jobs"
+}
+
+# retries_jobs DIR - its dead letters run again, and their results are replaced.
+retries_jobs() {
+	export KV_DIR=$1
+	assert_equal "$(kv-get -v -p done: | jq -r '"\(.job)=\(.status)"' | xargs)" \
+		'good=0 bad=1 fatal=137'
+	kv-queue retry -t 60 mail:
+	run -0 kv-queue work -t 60 -n --results done: --arg mail: echo
+	assert_output $'bad\nfatal'
+	assert_equal "$(kv-get -v -p done: | jq .status | xargs)" '0 0 0'
+}
+
+@test "the stores, the dump and the archive of format 5 are whole" {
+	unpack $format5
+	has_jobs solo
+	check_store_dump_and_archive
+	for copy in copy latest; do
+		kv-queue list -d $copy --json mail: | cmp - <(head -n 1 solo.jobs)
+	done
+}
+
+# bats test_tags=full
+@test "a store of format 5 retries its dead letters, and a compressed one is whole" {
+	unpack $format5
+	check_compressed
+	unset KV_ADDR
+	retries_jobs solo
+}
+
+# bats test_tags=full
+@test "a Raft cluster of format 5 starts with all its data and jobs" {
+	unpack $format5
+	declare_moved primary
+	serve_cluster primary
+	has_types primary primary/n1/kv.sock
+	has_jobs primary
+	retries_jobs primary
+}
+
+# bats test_tags=full
+@test "a masterless cluster of 0.9.0 starts with all its data" {
+	unpack $format5
+	declare_moved masterless
+	serve_cluster masterless
+}
+
+# bats test_tags=full
+@test "the restore notes in an archive of format 3 keep their meaning" {
+	unpack $format5
+	cd restores
+	for store in restored interrupted heir; do
+		kv-backup --verify $store.archive
+		kv-backup --dump $store.archive | grep '"key":"state","value":"good"'
+	done
+	kv-backup --dump --at "$(<restored.undo)" restored.archive | grep '"value":"bad"'
+
+	assert_equal "$(kv-get -d interrupted state)" bad
+	kv-backup -d interrupted --restore interrupted.archive
+	assert_equal "$(kv-get -d interrupted state)" good
+
+	kv-set -d heir state later
+	kv-backup -d heir heir.archive
+	kv-backup --dump heir.archive | grep '"value":"later"'
+}
+
+# In the store "stream" of this fixture, XSETID has gone below a deleted ID.
+@test "a stream that 0.6.0 set below a deleted ID is dumped and loaded" {
+	unpack $protocol9-faults
+	grep '"last_id":"2-1","max_deleted_id":"5-1"' stream.dump
+	kv-set -d old --bulk stream.dump
+	kv-get -d stream --dump | kv-set -d new --bulk
+	for copy in old new; do
+		assert_equal "$(kv-get -d $copy x)" '[["1-1",["a","b"]]]'
+	done
+}
+
+# The backup of "late" was paused after its snapshot. Meanwhile, in the second
+# that the file "written" names, the colour changed from blue to green.
+@test "the next backup corrects the time that one by 0.6.0 claims" {
+	unpack $protocol9-faults
+	kv-backup --dump --at "@$(<written)" late.archive | grep '"value":"blue"'
+	kv-backup -d late late.archive
+	kv-backup --dump --at "@$(<written)" late.archive | grep '"value":"green"'
 }

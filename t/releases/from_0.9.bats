@@ -1,14 +1,14 @@
 #!/usr/bin/env bats
-# Release 0.8.0 and this one in one cluster, and on one directory.
+# Release 0.9.0 and this one in one cluster, and on one directory.
 # shellcheck disable=SC2034,SC2154 # shared with the files that are loaded
 
-older_version=0.8.0
-older_protocol=10
+older_version=0.9.0
+older_protocol=11
 bulk=yes
 
 setup_file() {
 	load older
-	build_older 4256d8bc
+	build_older
 }
 
 setup() {
@@ -66,7 +66,7 @@ says() {
 	repair_mixed --mode masterless
 }
 
-# add_older [OPTION...] - a new node of 0.8.0 begins with protocol 6.
+# add_older [OPTION...] - a new node of 0.9.0 begins with protocol 10.
 add_older() {
 	plan_cluster 3
 	start_node n1 "$@"
@@ -78,6 +78,7 @@ add_older() {
 	ports[n4]=$("$tests/socket" free 1)
 	PATH=$OLDER/build:$PATH spawn_node n4 --secret-file secret \
 		--port "${ports[n4]}" --join "$@"
+	assert_equal "$(node_info n4 protocol)" 10
 	kv-cluster add "n4=127.0.0.1:${ports[n4]}"
 	kv-set -a "127.0.0.1:${ports[n4]}" through n4
 	assert_equal "$(kv-get through)" n4
@@ -102,81 +103,30 @@ add_older() {
 	done
 }
 
-@test "a worker that starts under 0.8.0 takes no earlier death for a new one" {
-	mkfifo held go
-	plan_cluster 3
-	start_node n1
-	for node in n2 n3; do start_older $node; done
-	await_cluster
-	export KV_ADDR=127.0.0.1:${ports[n1]}
-	eventually kv-cluster transfer n1
-	kv-set q:1 x
-	kv-queue work --tries 1 --lease 1 q: sh -c 'echo >held; exec sleep 600' 3>&- &
-	servers+=("$!")
-	await_fifo held
-	kill -KILL "${servers[-1]}"
-	eventually kv-get dead:q:1
-	eventually kv-cluster transfer n2
-	kv-set q:2 x
-	kv-queue work -t 60 --tries 1 q: sh -c 'echo >held; read -r _ <go' 3>&- &
-	servers+=("$!")
-	await_fifo held
-	eventually kv-cluster transfer n1
-	notify_fifo go
-	ended 0 "${servers[-1]}"
-}
-
-@test "a restore of delayed jobs changes nothing until 0.8.0 is upgraded" {
-	seq -f $'key:%.0f\tvalue' 60000 | kv-set -d s --bulk
-	kv-queue add -d s --delay 1h q: later
+@test "a mixed Raft cluster restores delays and records results under either leader" {
+	kv-queue add -d s --delay 1h late: job
 	kv-backup -d s archive
 	plan_cluster 3
 	start_node n1
 	for node in n2 n3; do start_older $node; done
 	await_cluster
-	eventually kv-cluster transfer -a "127.0.0.1:${ports[n1]}" n2
-	for node in n1 n2; do
-		run ! kv-backup -a "127.0.0.1:${ports[$node]}" --restore --force archive
-		assert_output --partial 'finish the upgrade first'
-		assert_equal "$(kv-get -a "127.0.0.1:${ports[$node]}" -k)" awaited
-	done
-}
-
-@test "results are refused until the last node of 0.8.0 is upgraded" {
-	plan_cluster 3
-	start_node n1
-	for node in n2 n3; do start_older $node; done
-	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n1]}
-	kv-set q:a x
 	for leader in n2 n1; do
 		eventually kv-cluster transfer $leader
-		run ! kv-queue work -t 60 --results done: q: touch never
-		assert_output --partial results
+		kv-backup -t 60 --restore --force archive
+		assert_equal "$(kv-queue list --json late: | jq -r .state)" delayed
+		kv-set q:a $leader
+		kv-queue work -t 60 --results done: q: cat
+		assert_equal "$(kv-get done:a | jq -r .stdout)" $leader
+		kv-del --force --prefix ''
 	done
-	[ ! -e never ]
-	for node in n2 n3; do
-		stop_node $node
-		start_node $node
-	done
-	eventually kv-queue work --results done: q: cat
-	assert_equal "$(kv-get -k)" $'awaited\ndone:a'
 }
 
-@test "0.8.0 refuses a store that has had results" {
-	export KV_DIR=s
-	kv-set q:a x
-	kv-queue work --results done: q: cat
-	kv-serve --stop || true
-	flock s true
-	run -65 "$OLDER/build/kv-get" done:a
-}
-
-@test "a node of 0.8.0 is added to a mixed Raft cluster" {
+@test "a node of 0.9.0 is added to a mixed Raft cluster" {
 	bulk='' add_older
 }
 
-@test "a node of 0.8.0 is added to a mixed masterless cluster" {
+@test "a node of 0.9.0 is added to a mixed masterless cluster" {
 	bulk='' add_older --mode masterless
 }
 
