@@ -17,7 +17,7 @@
 #	make lint       warnings as errors, static checks, scripts, pages
 #	make fuzz       feed anything to the parsers, a minute each
 #	make check-long the tests that take longer the more they look for
-#	make check-releases  mixed clusters, and the last release's own suites
+#	make check-releases  clusters that mix this tree and the last release
 #	make check-rados  front ends over a throw-away Ceph cluster
 #	make check-systemd  the package in a booted Debian, as root
 #	make check-dist  the archive in a root that has only busybox
@@ -190,21 +190,17 @@ OBJ := $(SRC:%.c=$(BUILD)/%.o)
 UNIT := $(patsubst %.c,$(BUILD)/t/%,$(notdir $(UNIT_SRC)))
 # Redis's clients, and Redis itself, against ours.
 REDIS := $(REDIS_SRC:t/redis/%.c=$(BUILD)/t/%)
-REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
-	t/redis/python_client t/redis/rights t/redis/blocking t/redis/pubsub \
-	t/redis/sentinel t/redis/collections t/redis/scripts \
-	t/redis/long_commands t/redis/notifications t/redis/databases \
-	t/redis/revocation t/redis/write_only t/redis/joined t/redis/groups \
-	t/redis/strings t/redis/compression t/redis/proxy t/redis/cluster_mode \
-	t/redis/sidecar t/redis/tracking t/redis/failover_options
-# Suites whose servers are to have two event loops as well.
-THREADED := $(addsuffix @--threads=2,$(call bats,serve concurrent \
-	resp budget lock each follow search users \
-	search_server search_where))
-# Files that the quick tier leaves out; t/run says how single tests are.
-FULL_ONLY := $(filter-out t/bats/server/serve.bats@%,$(THREADED)) \
-	t/redis/long_commands t/redis/compression t/redis/notifications \
-	$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test $(filter %_memory_test,$(UNIT))
+REDIS_SCRIPTS := $(shell find t/redis -maxdepth 1 -type f -perm -u+x)
+REDIS_TESTS := $(filter %_test,$(REDIS)) $(sort $(REDIS_SCRIPTS))
+# $(call tagged,TAG,FILE...) - those with a line such as "# bats file_tags=TAG".
+tagged = $(shell grep -lE '^. (bats )?file_tags=(.*,)?$(1)(,|$$)' $(2) </dev/null)
+# These suites run a second time, on servers with two event loops.
+THREADED := $(addsuffix @--threads=2,$(call tagged,threads,$(SUITES)))
+# The files without a quick test, which the quick tier neither builds nor starts.
+FULL_ONLY = $(THREADED) \
+	$(filter-out $(shell grep -l '^. bats test_tags=quick' $(SUITES) </dev/null), \
+		$(call tagged,full,$(SUITES) $(REDIS_SCRIPTS))) \
+	$(patsubst %.c,$(BUILD)/t/%,$(notdir $(shell grep -LP '\bT\x28' $(UNIT_SRC) </dev/null)))
 # A first run starts these first; later ones know the times.
 LONGEST := $(addprefix $(BUILD)/t/,sim_test sim_masterless_test sim_solo_test power_log_test) \
 	$(call bats,crashtest examples_admin bench cluster \
@@ -213,8 +209,8 @@ ifdef TESTS
 TIER ?= full
 endif
 TIER ?= quick
-ifeq ($(filter quick full,$(TIER)),)
-$(error TIER must be quick or full, not '$(TIER)')
+ifeq ($(filter quick full rest,$(TIER)),)
+$(error TIER must be quick, full or rest, not '$(TIER)')
 endif
 ALL_TESTS = $(SUITES) $(THREADED) $(REDIS_TESTS) $(UNIT)
 TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)), \
@@ -355,12 +351,13 @@ precheck:
 # The suites in t/$(1), or those that TESTS names.
 suites = $(if $(filter file,$(origin TESTS)),$(wildcard t/$(1)/*.bats),$(TESTS))
 
-# Builds earlier releases from the repository's history; 0.2.0 needs librados.
+# Builds the last release from the repository's history. The full tier also runs
+# that release's suites against this tree's programs.
 check-releases:
-	@t/deps build check librados releases $(if $(filter quick,$(TIER)),,check-full)
+	@t/deps build check $(if $(filter quick,$(TIER)),,check-full)
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/run $(call suites,releases)
-	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/releases/suites $(LAST_RELEASE)
+	@[ $(TIER) = quick ] || BUILD=$(BUILD) t/releases/suites $(LAST_RELEASE)
 
 check-systemd:
 	@t/deps build librados check deb bare systemd
@@ -409,7 +406,8 @@ sanitize sanitize-build:
 	$(SUB) $(@:sanitize%=check%) $(call asan,build/sanitize)
 
 # concurrent.bats is about many processes, which the sanitizer slows down most.
-TSAN_TESTS ?= t/bats/server/threads.bats $(filter-out %/concurrent.bats@--threads=2,$(THREADED))
+TSAN_TESTS ?= t/bats/server/threads.bats t/bats/search/search_pass.bats \
+	$(filter-out %/concurrent.bats@--threads=2,$(THREADED))
 
 tsan tsan-build:
 	$(SUB) $(@:tsan%=check%) BUILD=build/tsan CFLAGS='-Og -g1' \

@@ -11,13 +11,27 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import traceback
 
 PR_SET_PDEATHSIG = 1
 MAX_MEMORY = str(8 << 30)  # the same for both, so that CONFIG GET agrees
 LUA = os.environ.get('KV_TEST_LUA', 'static')  # see t/run
-QUICK = os.environ.get('KV_TEST_TIER') == 'quick'
+TIER = os.environ.get('KV_TEST_TIER', 'full')
+
+
+def is_quick():
+    """For a test that does less in the quick tier, or nothing."""
+    if TIER == 'quick':
+        print('# sample')
+    return TIER == 'quick'
+
+
+def full(test):
+    """A decorator for the tests that the quick tier leaves out."""
+    test.is_full = True
+    return test
 
 
 def die_with_parent():
@@ -187,8 +201,15 @@ class Tap:
 
     def __init__(self):
         self.count = self.failed = 0
+        # The tests of a file share servers. If the quick tier has left any
+        # out, t/run repeats the whole file in the full tier instead.
+        if TIER == 'rest':
+            sys.exit(self.finish())
 
     def test(self, name, function, *arguments):
+        if any(getattr(word, 'is_full', False)
+               for word in (function, *arguments)) and is_quick():
+            return
         self.count += 1
         try:
             function(*arguments)

@@ -7,7 +7,8 @@
  *	TEST_MAIN(T(a_missing_key_is_not_found), T(...))
  *
  * With arguments, only the tests whose names contain one of them run. In the
- * quick tier (see t/run), those listed with T_FULL() do not.
+ * quick tier (see t/run), those listed with T_FULL() do not, and in the tier
+ * "rest" only they do.
  */
 #ifndef UNIT_TEST_H
 #define UNIT_TEST_H
@@ -25,11 +26,20 @@ struct test {
 	bool full_only;
 };
 
-static inline bool test_is_quick(void)
+static inline bool test_tier_is(const char *name)
 {
 	const char *tier = getenv("KV_TEST_TIER");
 
-	return tier != NULL && strcmp(tier, "quick") == 0;
+	return tier != NULL && strcmp(tier, name) == 0;
+}
+
+static bool test_is_sample;
+
+/* For a test that does less in the quick tier. The tier "rest" repeats it. */
+static inline bool test_is_quick(void)
+{
+	test_is_sample = test_tier_is("quick");
+	return test_is_sample;
 }
 
 /* How many of n seeds or random rounds this tier runs. */
@@ -99,7 +109,7 @@ static int test_main(const struct test *tests, int n, int argc, char **argv)
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	for (volatile int i = 0; i < n; i++) {
 		if (!test_wanted(tests[i].name, argc, argv) ||
-		    (tests[i].full_only && test_is_quick()))
+		    test_tier_is(tests[i].full_only ? "quick" : "rest"))
 			continue;
 		number++;
 		if (setjmp(test_failed) == 0) {
@@ -113,7 +123,7 @@ static int test_main(const struct test *tests, int n, int argc, char **argv)
 				break;
 		}
 	}
-	printf("1..%d\n", number);
+	printf("%s1..%d\n", test_is_sample ? "# sample\n" : "", number);
 	return failed != 0 || (argc > 1 && number == 0);
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-lock: commands that run one after the other, on one server.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

@@ -1,5 +1,6 @@
 # search.bats - finding values by what is in them: kv-search, with a server and
 # without, and the same in both protocols.
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

@@ -1,6 +1,7 @@
 # search_server.bats - when a server builds its search index, and searches that
 # pause while it does.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

@@ -1,5 +1,6 @@
 # search_where.bats - filters, sorting and counting: kv-search and both
 # protocols, without a server, with one, and in clusters.
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

@@ -1,4 +1,5 @@
 # users.bats - who may do what, and how a server learns who asks.
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

@@ -1,6 +1,6 @@
 # budget.bats - memory that clients take for what they do not finish: half of a
 # request, a reply that is not fetched.
-# bats file_tags=full
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper

@@ -1,4 +1,5 @@
 # concurrent.bats - many clients at once.
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

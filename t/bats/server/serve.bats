@@ -1,4 +1,5 @@
 # serve.bats - how a server starts, runs and ends.
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

@@ -1,4 +1,5 @@
 # follow.bats - kv-watch on one server.
+# bats file_tags=threads
 
 setup() {
 	load ../support/helper

@@ -403,12 +403,12 @@ static void compaction_ends_although_a_piece_pins_the_slabs(void)
 	index_free(ix);
 }
 
-TEST_MAIN(T(compaction_returns_slabs_that_other_keys_pin),
-	  T(compaction_ends_although_a_piece_pins_the_slabs),
-	  T(counts_and_ranks_agree_with_the_model),
-	  T(nested_cuts_are_undone_by_pastes),
-	  T(a_piece_is_drained_in_steps_while_its_parent_changes),
-	  T(a_cut_or_paste_without_memory_changes_nothing),
-	  T(cuts_and_pastes_keep_the_tree_low_and_dense),
-	  T(a_cut_and_a_paste_invalidate_places),
-	  T(a_drained_prefix_is_unmapped))
+TEST_MAIN(T_FULL(compaction_returns_slabs_that_other_keys_pin),
+	  T_FULL(compaction_ends_although_a_piece_pins_the_slabs),
+	  T_FULL(counts_and_ranks_agree_with_the_model),
+	  T_FULL(nested_cuts_are_undone_by_pastes),
+	  T_FULL(a_piece_is_drained_in_steps_while_its_parent_changes),
+	  T_FULL(a_cut_or_paste_without_memory_changes_nothing),
+	  T_FULL(cuts_and_pastes_keep_the_tree_low_and_dense),
+	  T_FULL(a_cut_and_a_paste_invalidate_places),
+	  T_FULL(a_drained_prefix_is_unmapped))

@@ -290,13 +290,13 @@ static void a_delete_and_an_overwrite_need_no_memory(void)
 	world_close(&w);
 }
 
-TEST_MAIN(T(scattered_keys_of_16_bytes_cost_at_most_40),
-	  T(putting_into_a_loaded_index_keeps_to_the_bound),
-	  T(sorted_puts_fill_their_nodes),
-	  T(a_run_below_other_keys_fills_its_nodes),
-	  T(memory_is_given_back_when_keys_go),
-	  T(leaves_that_become_sparse_are_merged),
-	  T(a_moving_window_does_not_grow),
-	  T(a_small_index_takes_little_memory),
-	  T(a_put_without_memory_changes_nothing),
-	  T(a_delete_and_an_overwrite_need_no_memory))
+TEST_MAIN(T_FULL(scattered_keys_of_16_bytes_cost_at_most_40),
+	  T_FULL(putting_into_a_loaded_index_keeps_to_the_bound),
+	  T_FULL(sorted_puts_fill_their_nodes),
+	  T_FULL(a_run_below_other_keys_fills_its_nodes),
+	  T_FULL(memory_is_given_back_when_keys_go),
+	  T_FULL(leaves_that_become_sparse_are_merged),
+	  T_FULL(a_moving_window_does_not_grow),
+	  T_FULL(a_small_index_takes_little_memory),
+	  T_FULL(a_put_without_memory_changes_nothing),
+	  T_FULL(a_delete_and_an_overwrite_need_no_memory))

@@ -174,4 +174,4 @@ static void the_same_is_found_as_by_fts5(void)
 	end();
 }
 
-TEST_MAIN(T(the_same_is_found_as_by_fts5))
+TEST_MAIN(T_FULL(the_same_is_found_as_by_fts5))

@@ -205,4 +205,4 @@ static void sums_are_right_or_refused(void)
 	}
 }
 
-TEST_MAIN(T(every_step_may_lack_memory), T(sums_are_right_or_refused))
+TEST_MAIN(T_FULL(every_step_may_lack_memory), T_FULL(sums_are_right_or_refused))

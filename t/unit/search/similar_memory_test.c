@@ -56,4 +56,4 @@ static void every_step_may_lack_memory(void)
 	CHECK_INT(memory.held, held);
 }
 
-TEST_MAIN(T(every_step_may_lack_memory))
+TEST_MAIN(T_FULL(every_step_may_lack_memory))

@@ -340,4 +340,4 @@ static void filters_agree_with_sqlite(void)
 	}
 }
 
-TEST_MAIN(T(filters_agree_with_sqlite))
+TEST_MAIN(T_FULL(filters_agree_with_sqlite))

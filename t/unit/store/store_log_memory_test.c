@@ -377,6 +377,6 @@ static void a_failed_sync(void)
 	exhaust(lose_a_sync, true);
 }
 
-TEST_MAIN(T(creating_a_log), T(opening_a_log), T(following), T(growing),
-	  T(leading), T(truncating), T(replacing_by_a_snapshot),
-	  T(a_failed_sync))
+TEST_MAIN(T_FULL(creating_a_log), T_FULL(opening_a_log), T_FULL(following),
+	  T_FULL(growing), T_FULL(leading), T_FULL(truncating),
+	  T_FULL(replacing_by_a_snapshot), T_FULL(a_failed_sync))

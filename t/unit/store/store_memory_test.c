@@ -881,5 +881,6 @@ static void salvaging(void)
 	simfs_free(base);
 }
 
-TEST_MAIN(T(creating_a_store), T(opening_a_store), T(writing), T(transactions),
-	  T(reading), T(expiring), T(failed_syncs), T(compaction), T(salvaging))
+TEST_MAIN(T_FULL(creating_a_store), T_FULL(opening_a_store), T_FULL(writing),
+	  T_FULL(transactions), T_FULL(reading), T_FULL(expiring),
+	  T_FULL(failed_syncs), T_FULL(compaction), T_FULL(salvaging))
