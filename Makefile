@@ -416,50 +416,39 @@ tsan tsan-build:
 # The head of each script in t/bench lists its parts and variables.
 BENCH ?=
 
-bench:
-	@t/deps build bench-growth
-	$(SUB) $(SILENT) all $(BUILD)/t/ceiling $(BUILD)/t/slow_sync.so
-	@BUILD=$(BUILD) t/bench/versus $(BENCH)
+BENCHMARKS = bench $(addprefix bench-,backup cluster compaction directory disk growth \
+	limits loops near network rados rados-changes replace search shell)
 
-$(BUILD)/t/slow_sync.so: t/bench/slow_sync.c
-	@mkdir -p $(@D)
-	$(call brief,CC,$<)$(CC) -D_GNU_SOURCE $(WARNINGS) -O2 -shared -fPIC $< -o $@
+# What each needs: SETS of t/deps, and TOOLS in $(BUILD)/t. RUN is its command.
+RUN = t/bench/$(subst -,_,$(@:bench-%=%))
+SETS =
+TOOLS =
+IN_CEPH =
+bench: RUN = t/bench/versus
+bench-limits: RUN = t/bench/speed
+bench-loops: RUN = $(BUILD)/t/loops
+bench-compaction: RUN += $(ROUNDS)
+bench-rados bench-rados-changes: IN_CEPH = t/ceph run
+bench bench-backup bench-growth: SETS = bench-growth
+bench-compaction bench-limits: SETS = bench
+bench-directory bench-shell: SETS = bench-directory
+bench-disk bench-near bench-replace bench-search: SETS = $@
+bench-cluster: SETS = bench bench-cluster
+bench-network: SETS = network bench-cluster
+bench-rados bench-rados-changes: SETS = librados rados
+bench: TOOLS = ceiling slow_sync.so
+bench-backup bench-growth: TOOLS = growth_load
+bench-cluster: TOOLS = etcd_load follow_load
+bench-limits: TOOLS = $(notdir $(BENCHES))
+bench-loops: TOOLS = loops
+bench-network: TOOLS = wire
+bench-rados bench-rados-changes: TOOLS = rados_load
+bench-search: TOOLS = search_bench where_bench
 
-bench-limits:
-	@t/deps build bench
-	$(SUB) $(SILENT) all $(BENCHES)
-	@BUILD=$(BUILD) t/bench/speed $(BENCH)
-
-bench-loops:
-	@t/deps build
-	$(SUB) $(SILENT) $(BUILD)/t/loops
-	@$(BUILD)/t/loops
-
-$(BUILD)/t/loops: $(BUILD)/t/bench/loops.o $(LIB)
-	$(LINK) $^ $(LDLIBS_ALL) -o $@
-
-bench-near:
-	@t/deps build bench-near
-	$(SUB) $(SILENT) all
-	@BUILD=$(BUILD) t/bench/near $(BENCH)
-
-bench-search:
-	@t/deps build bench-search
-	$(SUB) $(SILENT) $(BUILD)/t/search_bench $(BUILD)/t/where_bench
-	@BUILD=$(BUILD) t/bench/search
-
-$(BUILD)/t/search_bench $(BUILD)/t/where_bench: $(BUILD)/t/%: $(BUILD)/t/bench/%.o $(LIB)
-	$(LINK) $^ $(LDLIBS_ALL) $(SQLITE) -o $@
-
-bench-compaction:
-	@t/deps build bench
-	$(SUB) $(SILENT) all
-	@BUILD=$(BUILD) t/bench/compaction $(ROUNDS)
-
-bench-directory bench-shell:
-	@t/deps build bench-directory
-	$(SUB) $(SILENT) all
-	@BUILD=$(BUILD) t/bench/$(@:bench-%=%)
+$(BENCHMARKS):
+	@t/deps build $(SETS)
+	$(SUB) $(SILENT) $(if $(IN_CEPH),CEPH=yes) all $(TOOLS:%=$(BUILD)/t/%)
+	@BUILD=$(BUILD) $(IN_CEPH) $(RUN) $(BENCH)
 
 # BASE is built once, with this build's compiler and flags.
 bench-compare: BASE_COMMIT = $(if $(filter file,$(origin BASE)),$(LAST_RELEASE),$(BASE))
@@ -474,48 +463,18 @@ bench-compare:
 			CFLAGS_EXTRA=$(call quote,$(ZERO_UNIONS) $(filter-out -Werror,$(CFLAGS_EXTRA))) all && \
 		BUILD=$(BUILD) t/bench/compare $$tree/build $(BENCH)
 
-bench-growth:
-	@t/deps build bench-growth
-	$(SUB) $(SILENT) all $(BUILD)/t/growth_load
-	@BUILD=$(BUILD) t/bench/growth $(BENCH)
+$(BUILD)/t/slow_sync.so: t/bench/slow_sync.c
+	@mkdir -p $(@D)
+	$(call brief,CC,$<)$(CC) -D_GNU_SOURCE $(WARNINGS) -O2 -shared -fPIC $< -o $@
 
-bench-disk:
-	@t/deps build bench-disk
-	$(SUB) $(SILENT) all
-	@BUILD=$(BUILD) t/bench/disk $(BENCH)
+$(BUILD)/t/loops: $(BUILD)/t/bench/loops.o $(LIB)
+	$(LINK) $^ $(LDLIBS_ALL) -o $@
 
-bench-backup:
-	@t/deps build bench-growth
-	$(SUB) $(SILENT) all $(BUILD)/t/growth_load
-	@BUILD=$(BUILD) t/bench/backup $(BENCH)
-
-bench-replace:
-	@t/deps build bench-replace
-	$(SUB) $(SILENT) all
-	@BUILD=$(BUILD) t/bench/replace $(BENCH)
-
-bench-network:
-	@t/deps build network bench-cluster
-	$(SUB) $(SILENT) all $(BUILD)/t/wire
-	@BUILD=$(BUILD) t/bench/network $(BENCH)
-
-bench-cluster:
-	@t/deps build bench bench-cluster
-	$(SUB) $(SILENT) all $(BUILD)/t/etcd_load $(BUILD)/t/follow_load
-	@BUILD=$(BUILD) t/bench/cluster $(BENCH)
+$(BUILD)/t/search_bench $(BUILD)/t/where_bench: $(BUILD)/t/%: $(BUILD)/t/bench/%.o $(LIB)
+	$(LINK) $^ $(LDLIBS_ALL) $(SQLITE) -o $@
 
 $(BUILD)/t/etcd_load: $(BUILD)/t/bench/etcd_load.o
 	$(LINK) $< $(NGHTTP2) -o $@
-
-bench-rados:
-	@t/deps build librados rados
-	$(SUB) $(SILENT) CEPH=yes all $(BUILD)/t/rados_load
-	@BUILD=$(BUILD) t/ceph run t/bench/rados
-
-bench-rados-changes:
-	@t/deps build librados rados
-	$(SUB) $(SILENT) CEPH=yes all $(BUILD)/t/rados_load
-	@BUILD=$(BUILD) t/ceph run t/bench/rados_changes $(BENCH)
 
 $(BUILD)/t/rados_load: $(BUILD)/t/bench/rados_load.o
 	$(LINK) $< -lrados -o $@
@@ -824,10 +783,10 @@ clean:
 
 -include $(OBJ:.o=.d)
 
-.PHONY: release-cflags arm check-arm dist check-dist install-strip \
-	image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
-	sanitize-build tsan-build fuzz-build rados-build bench bench-compare bench-compaction bench-search bench-directory bench-shell bench-cluster bench-network mutants coverage install uninstall \
-	libraries precheck check-systemd check-network lint-source lint-build \
-	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
+.PHONY: all arm bench-compare check check-arm check-build check-dist check-full check-image \
+	check-long check-network check-rados check-releases check-systemd clean coverage deb demo \
+	deps dist fuzz fuzz-build image install install-strip libraries lint lint-build \
+	lint-source mutants precheck rados-build release-cflags sanitize sanitize-build \
+	static-libraries tsan tsan-build uninstall unit $(BENCHMARKS) $(LINTS:%=lint-%) FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:
