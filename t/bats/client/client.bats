@@ -239,7 +239,7 @@ numbers() {
 			return r;
 		}
 	END
-	gcc -shared -fPIC distant.c -o distant.so
+	${CC:-gcc} -shared -fPIC distant.c -o distant.so
 	start_server --max-line 8M --max-buffers 32M
 	seq -f $'k%06g\t'"$(printf %0100d 0)" 100000 | tee rows | kv-set --bulk --chunk 10000
 	ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$PWD/distant.so \

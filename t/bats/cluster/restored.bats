@@ -265,7 +265,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 			return r;
 		}
 	END
-	gcc -shared -fPIC -o clock.so clock.c
+	${CC:-gcc} -shared -fPIC -o clock.so clock.c
 	start_local_cluster
 	node=$(kv_follower)
 	eventually says 0 '3 of 3 nodes up' status

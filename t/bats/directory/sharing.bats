@@ -52,7 +52,7 @@ setup() {
 	sed -n 's/^Libs: -L[^ ]* -lkv//p' "$source_dir/cmd/install/kv.pc.in" >libs
 	! grep -q __asan_init "$BUILD/libkv.a" || echo -fsanitize=address,undefined >>libs
 	# shellcheck disable=SC2046,SC2086 # several words each
-	${CC:-cc} -I"$source_dir/common" holder.c "$BUILD/libkv.a" $(cat libs) -o holder
+	${CC:-gcc} -I"$source_dir/common" holder.c "$BUILD/libkv.a" $(cat libs) -o holder
 	run -0 ./holder
 	assert_line --index 2 75
 	assert_line --index 1 --regexp "process ${lines[0]}, .*libkv handle.*kv-serve"

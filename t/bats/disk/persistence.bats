@@ -162,7 +162,7 @@ failing_disk() {
 			return -1;
 		}
 	END
-	gcc -shared -fPIC -o disk.so disk.c
+	${CC:-gcc} -shared -fPIC -o disk.so disk.c
 	sanitized && skip "a sanitizer has to be loaded first"
 	export LD_PRELOAD=$PWD/disk.so
 }

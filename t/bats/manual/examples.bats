@@ -73,7 +73,7 @@ shown() {
 	! grep -q __asan_init "$BUILD/libkv.a" ||
 		echo -fsanitize=address,undefined >>libs
 	# shellcheck disable=SC2046,SC2086 # several words each
-	${CC:-cc} -Wall -Wextra -Werror -I"$source_dir/common" example.c \
+	${CC:-gcc} -Wall -Wextra -Werror -I"$source_dir/common" example.c \
 		"$BUILD/libkv.a" $(cat libs) -o example
 	run -0 ./example
 	assert_output $'ada = 1815\ngrace = 1906'

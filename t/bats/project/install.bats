@@ -106,7 +106,7 @@ run_example() {
 	awk '/^\.Ed/ { on = 0 } on; /^\.Bd -literal/ { on = 1 }' \
 		"$root/opt/kv/share/man/man3/libkv.3" | sed 's/\\e/\\/g' >example.c
 	# shellcheck disable=SC2046 # several flags
-	gcc -Wall -Wextra -Werror example.c -o example "$@" $(instrumentation)
+	${CC:-gcc} -Wall -Wextra -Werror example.c -o example "$@" $(instrumentation)
 	run -0 env -u LD_LIBRARY_PATH ./example
 	assert_line 'ada = 1815'
 	assert_line 'grace = 1906'
@@ -144,7 +144,7 @@ flags_of() {
 @test "all of libkv.a can be linked into a shared object" {
 	flags_of kv
 	# shellcheck disable=SC2046 # several flags
-	gcc -shared -Wl,-z,defs,-z,text -o binding.so -Wl,--whole-archive \
+	${CC:-gcc} -shared -Wl,-z,defs,-z,text -o binding.so -Wl,--whole-archive \
 		"$root/opt/kv/lib/libkv.a" -Wl,--no-whole-archive "${flags[@]}" $(instrumentation)
 	run_example -I"$root/opt/kv/include" "$PWD/binding.so"
 }
@@ -164,7 +164,7 @@ flags_of() {
 
 @test "kv.h compiles alone, as C99 and as C++ would see it" {
 	echo '#include <kv.h>' >alone.c
-	gcc -std=c99 -Wall -Wextra -Wpedantic -Werror -I"$root/opt/kv/include" \
+	${CC:-gcc} -std=c99 -Wall -Wextra -Wpedantic -Werror -I"$root/opt/kv/include" \
 		-c alone.c -o alone.o
 	run -0 grep -c 'extern "C"' "$root/opt/kv/include/kv.h"
 }

@@ -16,7 +16,7 @@ define() {
 	mkdir -p "common/${1%/*}" "build/common/${1%/*}"
 	echo "$2" >"common/$1.c"
 	touch "common/$1.h"
-	gcc -Icommon -c "common/$1.c" -o "build/common/$1.o"
+	${CC:-gcc} -Icommon -c "common/$1.c" -o "build/common/$1.o"
 }
 
 @test "edges that point down are accepted" {

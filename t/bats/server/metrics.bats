@@ -204,7 +204,7 @@ slow_disk() {
 			return (int)syscall(SYS_fdatasync, fd);
 		}
 	END
-	gcc -shared -fPIC -o disk.so disk.c
+	${CC:-gcc} -shared -fPIC -o disk.so disk.c
 	sanitized && skip "a sanitizer has to be loaded first"
 	export LD_PRELOAD=$PWD/disk.so
 }

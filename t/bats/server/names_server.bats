@@ -120,7 +120,7 @@ plan_pair() {
 }
 
 @test "a kernel without IPv6 can skip :: only beside 0.0.0.0" {
-	gcc -shared -fPIC -x c -o ipv4.so - <<-'EOT'
+	${CC:-gcc} -shared -fPIC -x c -o ipv4.so - <<-'EOT'
 		#include <sys/socket.h>
 		#include <sys/syscall.h>
 		#include <unistd.h>

@@ -20,7 +20,7 @@ build_faulty_disk() {
 	! sanitized || skip 'a sanitizer has to be loaded first'
 	faulty_disk=$BATS_FILE_TMPDIR/disk.so
 	[ ! -e "$faulty_disk" ] || return 0
-	gcc -shared -fPIC -x c -o "$faulty_disk" - <<-'END'
+	${CC:-gcc} -shared -fPIC -x c -o "$faulty_disk" - <<-'END'
 		#include <errno.h>
 		#include <stdio.h>
 		#include <stdlib.h>

@@ -9,7 +9,7 @@
 # shellcheck disable=SC2154 # helper.bash sets them
 
 build_resolver() {
-	gcc -shared -fPIC -x c -o "$1" - <<-'EOT'
+	${CC:-gcc} -shared -fPIC -x c -o "$1" - <<-'EOT'
 		#define _GNU_SOURCE
 		#include <dlfcn.h>
 		#include <netdb.h>
