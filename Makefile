@@ -75,6 +75,9 @@ endif
 VERSION := 0.10.0
 # Its suites must still pass; see t/releases.
 LAST_RELEASE := 1a280250
+# Every file of this commit has passed the linters, so CI checks only what differs
+# from it. Move it forward after a run of CI that has passed.
+LAST_LINTED := 1a280250
 # How much of the full tier CI runs for each change.
 CI_SAMPLES := KV_SIM_SEEDS=400 KV_CRASHTEST_STATES=10000
 # Changes only if kv.h breaks programs that are already linked.
@@ -341,7 +344,7 @@ check: check-build
 check-full:
 	$(SUB) check TIER=full
 
-BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo $(LAST_RELEASE))
+BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo $(LAST_LINTED))
 
 precheck:
 	@git cat-file -e '$(BASE)^{commit}'
@@ -687,12 +690,14 @@ check-image:
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/run t/image/image.bats t/image/apiserver.bats t/image/cluster
 
-# The linters. Each is a target of its own: "make lint-tidy". Those that
-# take one file at a time check only FILES. With SINCE=COMMIT, those are the
-# files that differ from it, and their includers.
+# The linters. Each is a target of its own: "make lint-tidy". Those that take one
+# file at a time check only FILES. With SINCE=COMMIT, those are the files that
+# differ from it. The compilers also check the sources that include one of them.
 
-FILES = $(eval FILES := $$(shell t/lint/files $(SINCE)))$(if \
-	$(filter 0,$(.SHELLSTATUS)),$(FILES),$(error cannot list the files to lint))
+files = $(shell t/lint/files $(1) $(SINCE))$(if \
+	$(filter 0,$(.SHELLSTATUS)),,$(error cannot list the files to lint))
+FILES = $(eval FILES := $$(call files))$(FILES)
+COMPILED = $(eval COMPILED := $$(filter $$(SRC),$$(call files,--includers)))$(COMPILED)
 SOURCE_LINTS = python pages length mutants tree format assertions scripts arm tidy
 BUILD_LINTS = gcc layers linkage options
 LINTS = $(SOURCE_LINTS) $(BUILD_LINTS)
@@ -711,12 +716,12 @@ lint-gcc: all
 	@echo "lint: warnings of gcc"
 	$(SUB) CC=gcc BUILD=$(WERROR_BUILD) $(WERROR_BUILD)/flags \
 		$(if $(filter -Werror,$(CFLAGS_EXTRA)),,CFLAGS_EXTRA=-Werror) \
-		$(patsubst %.c,$(WERROR_BUILD)/%.o,$(filter $(SRC),$(FILES)))
+		$(patsubst %.c,$(WERROR_BUILD)/%.o,$(COMPILED))
 
 # Clang's warnings, for 64-bit Arm. The libraries' headers are this machine's.
 lint-arm:
 	@echo "lint: warnings of clang, for Arm"
-	@echo $(filter $(SRC),$(FILES)) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
+	@echo $(COMPILED) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
 		--target=aarch64-linux-gnu -idirafter /usr/include/$$(uname -m)-linux-gnu \
 		$(LUA_FIRST) $(CPPFLAGS_ALL) $(WARNINGS) -Werror
 

@@ -40,6 +40,56 @@ program() {
 	assert_line '3 passed, 0 failed'
 }
 
+# bats test_tags=full
+@test "a quick run and the rest run each test once, and again what was skipped or sampled" {
+	for name in plain skips; do
+		suite $name.bats <<-END
+			test first { [ $name = plain ] || [ -e installed ] || skip; }
+			tags full
+			test second { true; }
+			tags full,quick
+			test third { true; }
+		END
+	done
+	# shellcheck disable=SC2016 # for that program
+	program whole 'ok 1 $KV_TEST_TIER'
+	# shellcheck disable=SC2016
+	program sampled $'# sample\nok 1 $KV_TEST_TIER'
+	run -0 run_files quick ./plain.bats ./skips.bats ./whole ./sampled
+	touch installed
+	run -0 run_files rest ./plain.bats ./skips.bats ./whole ./sampled
+	assert_equal "$(sed -n 's/^\.*\(.*\): ok [0-9] /\1=/p' <<<"$output" | sort | xargs)" \
+		'plain=second sampled=full skips=first skips=second skips=third whole=rest'
+}
+
+@test "a unit test runs in the quick tier or in the rest, and reports a sample" {
+	cat >tiers.c <<-'END'
+		#include "test.h"
+		static void plain(void) {}
+		static void slow(void) {}
+		static void seeded(void) { printf("# %u\n", test_rounds(8)); }
+		TEST_MAIN(T(plain), T_FULL(slow), T(seeded))
+	END
+	${CC:-gcc} -std=gnu23 -I"$source_dir/t/unit" tiers.c -o tiers
+	assert_equal "$(KV_TEST_TIER=quick ./tiers | xargs)" 'ok 1 plain # 2 ok 2 seeded # sample 1..2'
+	assert_equal "$(KV_TEST_TIER=quick ./tiers plain | xargs)" 'ok 1 plain 1..1'
+	assert_equal "$(KV_TEST_TIER=rest ./tiers | xargs)" 'ok 1 slow 1..1'
+	assert_equal "$(KV_TEST_TIER=full ./tiers | xargs)" 'ok 1 plain ok 2 slow # 8 ok 3 seeded 1..3'
+}
+
+# bats test_tags=full
+@test "a quick file over its budget is reported, and passes" {
+	suite large.bats <<-'END'
+		test busy { (ulimit -t 2 && exec sha256sum /dev/zero) || true; }
+	END
+	sed '1i # cpu_budget=600' large.bats >allowed.bats
+	run -0 run_files quick ./large.bats ./allowed.bats
+	assert_line --regexp '^OVER BUDGET: ./large.bats took [0-9.]+ s of CPU, and may take 1.5$'
+	refute_line --regexp '^OVER BUDGET: ./allowed'
+	run -0 run_files full ./large.bats
+	refute_output --partial 'OVER BUDGET'
+}
+
 @test "the file that took longest starts first, and a skip has its reason" {
 	mkdir t
 	program t/short 'ok 1 a'
@@ -123,10 +173,11 @@ program() {
 }
 
 # bats test_tags=full
-@test "lint takes the files that differ from a commit, and their direct includers" {
+@test "lint takes the files that differ from a commit, and for the compilers their includers" {
 	command -v git >/dev/null || skip 'git is not installed'
 	mkdir -p common/a t/unit
 	touch common/a/{low,other}.h
+	echo '#include "a/low.h"' >common/a/low.c
 	echo '#include "a/low.h"' >common/a/high.h
 	echo '#include "a/high.h"' >t/unit/user.c
 	echo '#include "a/other.h"' >common/a/other.c
@@ -138,7 +189,9 @@ program() {
 	echo 'int low;' | tee common/a/low.h >t/new.c
 	git mv common/a/gone.h t/moved.h
 	run -0 "$source_dir/t/lint/files" HEAD
-	assert_equal "${lines[*]}" "$(echo common/a/{high.h,left.c,low.h} t/{moved.h,new.c})"
+	assert_equal "${lines[*]}" "$(echo common/a/low.{c,h} t/{moved.h,new.c})"
+	run -0 "$source_dir/t/lint/files" --includers HEAD
+	assert_equal "${lines[*]}" "$(echo common/a/{high.h,left.c,low.c,low.h} t/{moved.h,new.c})"
 	run -0 "$source_dir/t/lint/files" 0123abcd
 	assert_line common/a/other.c
 	touch .clang-tidy

@@ -16,6 +16,18 @@ hide() {
 	export CPATH=$PWD/include
 }
 
+@test "an older compiler is refused in one sentence, before anything is installed" {
+	printf '#!/bin/sh\nexec %s -U__GNUC__ -D__GNUC__=15 -U__clang_major__ "$@"\n' \
+		"${CC:-gcc}" >older
+	chmod +x older
+	for compiler in "$PWD/older" missing; do
+		run -2 env -u MAKEFLAGS make -s -C "$tree" CC="$compiler" BUILD="$PWD/build" demo
+		assert_equal "${#lines[@]}" 1
+		assert_output --partial "kv requires GCC 16 or later, which '$compiler' is not"
+	done
+	env -u MAKEFLAGS make -n -C "$tree" CC=missing uninstall
+}
+
 @test "a library's prefix comes from pkg-config, and its archive only from there" {
 	mkdir lib
 	touch lib/libxxhash.so
