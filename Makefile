@@ -65,10 +65,10 @@ endif
 # Clang builds the sanitized, covered and Arm programs, and runs the linters.
 CLANG ?= clang-22
 with_clang = CC=$(CLANG) LDFLAGS='$(LDFLAGS) -fuse-ld=lld-22'
-# The shell evaluates the condition, and takes an undefined macro for 0.
-IS_RECENT := $(shell echo $$(($$(echo '__GNUC__ >= 16 || __clang_major__ >= 22' | \
-	$(CC) -E -P -x c - 2>/dev/null || echo 0))))
-ifneq ($(and $(filter-out clean uninstall,$(or $(MAKECMDGOALS),all)),$(filter 0,$(IS_RECENT))),)
+# "gcc" or "clang"; nothing if CC is too old or missing.
+COMPILER := $(strip $(shell printf '\043%s\n%s\n' 'if __clang_major__ >= 22' clang \
+	'elif __GNUC__ >= 16' gcc endif '' | $(CC) -E -P -x c - 2>/dev/null))
+ifneq ($(if $(COMPILER),,$(filter-out clean uninstall,$(or $(MAKECMDGOALS),all))),)
 $(error kv requires GCC 16 or later, which '$(CC)' is not: set CC to one, as the README describes)
 endif
 
@@ -83,7 +83,8 @@ CI_SAMPLES := KV_SIM_SEEDS=400 KV_CRASHTEST_STATES=10000
 # Changes only if kv.h breaks programs that are already linked.
 SONAME := libkv.so.0
 SHARED := libkv.so.$(VERSION)
-CFLAGS ?= -O2 -g -D_FORTIFY_SOURCE=2
+# -g1 is enough for backtraces and profiles. With -g, a build takes a third longer.
+CFLAGS ?= -O2 -g1 -D_FORTIFY_SOURCE=3
 
 # In "make deps install", the second goal must find what the first installs.
 quote = '$(subst ','\'',$(1))'
@@ -125,12 +126,14 @@ endif
 CPPFLAGS_ALL = -std=gnu23 -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
 	-iquote t/unit -include common/base/banned.h $(CPPFLAGS) $(filter -isystem%,$(FOUND))
 WARNINGS = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes \
-	-Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wwrite-strings -Wvla
-HARDENING = -fstack-protector-strong -fstack-clash-protection -fno-common \
-	-ffunction-sections -fdata-sections
+	-Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wwrite-strings -Wvla -Wformat=2 -Wundef
+HARDENING = -fstack-protector-strong -fstack-clash-protection -fstrict-flex-arrays=3 \
+	-fno-common -ffunction-sections -fdata-sections
+ifeq ($(COMPILER),gcc)
 # An initializer must clear a whole union. Clang does that without a flag.
-ZERO_UNIONS := $(shell flag=-fzero-init-padding-bits=unions; \
-	$(CC) $$flag -E -x c /dev/null >/dev/null 2>&1 && echo $$flag)
+ZERO_UNIONS = -fzero-init-padding-bits=unions
+GCC_WARNINGS = -Wlogical-op -Wduplicated-cond
+endif
 # One set of objects serves the programs and the installed libraries. Only kv.h
 # is exported, so internal calls stay direct and can be inlined.
 PIC = -fPIC -fvisibility=hidden
@@ -138,8 +141,9 @@ PIC = -fPIC -fvisibility=hidden
 with_og = $(patsubst -Og,-Og -DXXH_NO_INLINE_HINTS=1,$(1))
 # Optimizing the unit tests' own code takes longer than running it.
 UNIT_OPT = $(call with_og,$(if $(filter -O2,$(CFLAGS)),-Og))
-CFLAGS_ALL = $(CPPFLAGS_ALL) $(call with_og,$(CFLAGS)) $(WARNINGS) $(HARDENING) \
-	$(ZERO_UNIONS) $(CFLAGS_EXTRA)
+UNIT_FLAGS = $(UNIT_OPT) -Wno-format-nonliteral
+CFLAGS_ALL = $(CPPFLAGS_ALL) $(call with_og,$(CFLAGS)) $(WARNINGS) $(GCC_WARNINGS) \
+	$(HARDENING) $(ZERO_UNIONS) $(CFLAGS_EXTRA)
 LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(LIBRARY_DIRS) $(CFLAGS_EXTRA)
 # -lc comes first, because libbsd's archive has functions that libc has as well.
 LDLIBS_ALL = $(filter -l% %.a,$(FOUND)) $(LUA_LIBS) -lpthread -ldl -lm $(LDLIBS)
@@ -248,7 +252,7 @@ $(LIB) $(CHECK_LIB): $(BUILD)/members
 $(BUILD)/%.o: %.c $(BUILD)/flags
 	@mkdir -p $(@D)
 	$(call brief,CC,$<)$(CC) $(INCLUDES) $(CFLAGS_ALL) \
-		$(if $(filter common/%,$<),$(PIC)) $(if $(filter t/unit/%,$<),$(UNIT_OPT)) \
+		$(if $(filter common/%,$<),$(PIC)) $(if $(filter t/unit/%,$<),$(UNIT_FLAGS)) \
 		-MMD -MP -c $< -o $@
 
 SCRIPT_OBJ := $(foreach s,$(SRC),$(if $(findstring script,$(s)),$(BUILD)/$(s:.c=.o)))
@@ -401,7 +405,7 @@ $(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.
 # $(call asan,BUILD,FLAGS). Clang's pointer-overflow check rejects NULL + 0, which
 # empty slices rely on.
 asan = BUILD=$(1) $(with_clang) UNIT_OPT=-O0 CFLAGS='-O1 -g1 -fno-omit-frame-pointer' \
-	CFLAGS_EXTRA='-fno-sanitize-recover=all -fsanitize=address,undefined \
+	CFLAGS_EXTRA='-Werror -fno-sanitize-recover=all -fsanitize=address,undefined \
 	-fno-sanitize=pointer-overflow $(2)'
 
 sanitize sanitize-build:
@@ -718,10 +722,11 @@ lint-gcc: all
 		$(if $(filter -Werror,$(CFLAGS_EXTRA)),,CFLAGS_EXTRA=-Werror) \
 		$(patsubst %.c,$(WERROR_BUILD)/%.o,$(COMPILED))
 
-# Clang's warnings, for 64-bit Arm. The libraries' headers are this machine's.
+# Clang's warnings, for 64-bit Arm. The libraries' headers are this machine's. The
+# unit tests get clang's warnings when they are built for ASan.
 lint-arm:
 	@echo "lint: warnings of clang, for Arm"
-	@echo $(COMPILED) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
+	@echo $(filter-out t/unit/%,$(COMPILED)) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
 		--target=aarch64-linux-gnu -idirafter /usr/include/$$(uname -m)-linux-gnu \
 		$(LUA_FIRST) $(CPPFLAGS_ALL) $(WARNINGS) -Werror
 
