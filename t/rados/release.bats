@@ -15,12 +15,12 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-# import_layout_1 NAME - chooses a store that a front end of 0.2.0 has written.
-# The fixture has "rados export" of its namespace, and its records in NAME.tsv.
-import_layout_1() {
-	tar -xf "$source_dir/t/releases/9ea31c7-ceph.tar.gz"
-	namespace=$1 pool=$KV_TEST_POOL/$1
-	objects import "$1.rados"
+# import_store RELEASE NAME - chooses a store that a front end of that release has
+# written. The fixture has "rados export" of it, and its records in NAME.tsv.
+import_store() {
+	tar -xf "$source_dir/t/releases/$1-ceph.tar.gz"
+	namespace=$2 pool=$KV_TEST_POOL/$2
+	objects import "$2.rados"
 }
 
 copies() {
@@ -34,7 +34,7 @@ copies() {
 has_no_strays() { [ "$(copies)" = 8 ]; }
 
 @test "a store of layout 1 opens whole, and gets a log" {
-	import_layout_1 plain
+	import_store 9ea31c7 plain
 	start_server
 	dump | cmp - plain.tsv
 	kv-watch --once | tail -n +2 | cut -f 3- | cmp - plain.tsv
@@ -43,7 +43,7 @@ has_no_strays() { [ "$(copies)" = 8 ]; }
 # A later front end stored eight locks and 20 keys of database 3. Then the one of
 # 0.2.0 split the buckets, which copied each lock to both halves.
 @test "locks and numbered databases are whole after splits by 0.2.0" {
-	import_layout_1 split
+	import_store 9ea31c7 split
 	[ "$(copies)" -gt 8 ]
 	without_log start_server
 	dump | cmp - split.tsv
@@ -58,6 +58,16 @@ has_no_strays() { [ "$(copies)" = 8 ]; }
 	talk '{"op":"lock","key":"a","value":"me","ttl":600}'
 	store=t without_log start_server --rados "$pool-s" --sweep 1
 	eventually has_no_strays
+}
+
+@test "a store of layout 3 opens whole, and its dead letter runs again" {
+	import_store 1a280250 jobs
+	start_server
+	dump | cmp - jobs.tsv
+	kv-queue retry '{q}:job:'
+	run -0 kv-queue work --results '{q}:done:' --arg '{q}:job:' echo
+	assert_output bad
+	assert_equal "$(kv-get -v -p '{q}:done:' | jq .status | xargs)" '0 0'
 }
 
 @test "front ends of the last release and this one share keys, jobs and results" {
