@@ -743,7 +743,6 @@ TIDIED = $(filter %.c %.h,$(LINTED))
 PYTHON_SRC = $(sort $(filter %.py,$(LINTED)) $(call run_by,python,$(LINTED)))
 SHELL_SRC = $(sort $(filter %.bash %.bats,$(FILES)) $(call run_by,sh$$,$(FILES)))
 
-# Headers are checked on their own, so that exempt ones stay out of the report.
 lint-tidy:
 	@echo "lint: clang-tidy"
 	@printf '%s\n' $(TIDIED) | xargs -P $$(nproc) -I {} \

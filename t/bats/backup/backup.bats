@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # backup.bats - kv-backup, and restoring its dumps with kv-set --replace.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a subshell
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -54,21 +55,23 @@ undo_a_mistake() {
 	assert_output $'other\t2\nweb:host\tb\nweb:port\t80'
 }
 
-# bats test_tags=full
 @test "a prefix delete is undone without a server" {
 	undo_a_mistake -d s
 }
 
+# bats test_tags=quick
 @test "a prefix delete is undone through a server" {
 	start_server
 	undo_a_mistake
 }
 
+# bats test_tags=quick
 @test "a prefix delete is undone in a Raft cluster" {
 	kv_setup
 	undo_a_mistake
 }
 
+# bats test_tags=quick
 @test "a dump from an archive has the bytes of kv-get --dump" {
 	start_server
 	numbers 3000 | kv-set --bulk
@@ -86,7 +89,6 @@ undo_a_mistake() {
 	assert_output ''
 }
 
-# bats test_tags=full
 @test "programs without a server keep the log for the next backup" {
 	seq 40000 | awk '{ printf "k%d\t%0200d\n", $1, $1 }' >input
 	kv-set -d s --bulk --chunk 2000 input
@@ -248,7 +250,6 @@ undo_a_mistake() {
 	[ "$(kv-backup --list archive | wc -l)" -eq 1 ]
 }
 
-# bats test_tags=full
 @test "--follow has no gap after leader changes and kill -9" {
 	kv_setup
 	follow
@@ -330,7 +331,6 @@ undo_a_mistake() {
 	KV_TOKEN_FILE=app.token run -77 kv-backup -a "127.0.0.1:$port" none
 }
 
-# bats test_tags=full
 @test "stores of both releases are backed up" {
 	for release in ae979d9 9ea31c7; do
 		mkdir $release
@@ -360,7 +360,6 @@ undo_a_mistake() {
 	is_current -d s
 }
 
-# bats test_tags=full
 @test "a large dump replaces a prefix in pieces, with a warning" {
 	start_server
 	seq 2 2 8000 | awk '{ printf "k%05d\t%05000d\n", $1, $1 }' | kv-set --bulk
@@ -392,7 +391,6 @@ undo_a_mistake() {
 	is_current
 }
 
-# bats test_tags=full
 @test "a backup does not build on a truncated or removed file" {
 	start_server
 	for i in 1 2 3; do
@@ -426,7 +424,6 @@ undo_a_mistake() {
 	[ ! -e archive/000000000001.base ]
 }
 
-# bats test_tags=full
 @test "kv-set warns that keys of a dump have expired" {
 	expiry=$((EPOCHSECONDS + 4))
 	echo "{\"key\":\"k\",\"value\":\"v\",\"expires_ms\":${expiry}000}" |

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # backup_damage.bats - backups of stores with damaged values.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a subshell
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -50,7 +51,6 @@ values_of() {
 	kv-backup --log "$1" archive | cut -f 4 | xargs
 }
 
-# bats test_tags=full
 @test "a base gets values and elements that one node has damaged" {
 	start_three
 	kv-set -a "$all" k precious
@@ -68,6 +68,7 @@ values_of() {
 	[ "$(values_of k)" = precious ]
 }
 
+# bats test_tags=quick
 @test "an increment gets overwritten values and keys that one node has damaged" {
 	start_three
 	kv-set -a "$all" k first
@@ -85,6 +86,7 @@ values_of() {
 	is_current -a "$all"
 }
 
+# bats test_tags=quick
 @test "a value that heals later is added to every state that has it" {
 	kv-set -d s a 1
 	kv-backup -d s archive
@@ -112,7 +114,6 @@ values_of() {
 	is_current -d s
 }
 
-# bats test_tags=full
 @test "--follow reports a damaged value, and adds it when it has healed" {
 	start_server --scrub-rate 0
 	{ head -c 600000 /dev/zero && echo precious; } | kv-set k -
@@ -128,6 +129,7 @@ values_of() {
 	reap $backup
 }
 
+# bats test_tags=quick
 @test "a damaged value does not keep an archive from being pruned" {
 	start_server --scrub-rate 0
 	kv-set k precious
@@ -144,7 +146,6 @@ values_of() {
 	kv-backup --verify archive
 }
 
-# bats test_tags=full
 @test "a masterless backup lacks only a value that all nodes have lost" {
 	start_three --mode masterless
 	kv-set -a "$all" a precious
@@ -178,7 +179,6 @@ lacks_two() {
 	[ "$(kv-get -d copy h | jq length)" = 4999 ]
 }
 
-# bats test_tags=full
 @test "dumps and backups lack only the damaged elements of a collection" {
 	start_server
 	fill_collections

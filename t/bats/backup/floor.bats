@@ -1,5 +1,6 @@
 # floor.bats - fencing tokens and --unique keys increase across a restore.
 # shellcheck disable=SC2034,SC2154 # the helper uses and sets variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -41,6 +42,7 @@ hold() {
 		jq -enr input.version
 }
 
+# bats test_tags=quick
 @test "tokens and keys increase through a chain of empty dumps" {
 	last=0
 	for store in s1 s2 s3 s4; do
@@ -54,6 +56,7 @@ hold() {
 	done
 }
 
+# bats test_tags=quick
 @test "a second restore of one dump continues above the first" {
 	kv-set -d first a 1
 	kv-get -d first --dump >dump
@@ -65,6 +68,7 @@ hold() {
 	[ "$(serial -d t)" -gt "$last" ]
 }
 
+# bats test_tags=quick
 @test "the floor passes through prefix dumps, --chunk and unused stores" {
 	restored_source
 	kv-get -d old --dump --prefix a | kv-set -d s --bulk --chunk 1
@@ -72,6 +76,7 @@ hold() {
 	[ "$(serial -d t)" -gt "$last" ]
 }
 
+# bats test_tags=quick
 @test "a restored store dumps the same bytes, in version 1 where possible" {
 	restored_source
 	assert_equal "$(head -n 1 dump)" \
@@ -101,6 +106,7 @@ hold() {
 	kv-lock name kv-set --fenced a 3
 }
 
+# bats test_tags=quick
 @test "generated keys keep increasing after a salvage" {
 	for i in 1 2 3 4; do
 		key=$(kv-set -d old --unique job: "$i")
@@ -111,7 +117,6 @@ hold() {
 	[[ $(kv-set -d new --unique job: 5) > $key ]]
 }
 
-# bats test_tags=full
 @test "held locks keep their tokens while dumps are loaded" {
 	start_server
 	for i in 0 1 2 3; do
@@ -197,7 +202,6 @@ hold() {
 	assert_output ''
 }
 
-# bats test_tags=full
 @test "a cluster keeps the floor across a failover and a snapshot" {
 	restored_source
 	start_cluster 3 --history 1
@@ -227,7 +231,6 @@ hold() {
 	((now > last && now < last + 1000))
 }
 
-# bats test_tags=full
 @test "a masterless cluster keeps a dump's floor, and passes it on" {
 	restored_source
 	start_cluster 3 --mode masterless

@@ -1,5 +1,6 @@
 # replay.bats - kv-set --bulk applies the output of kv-watch --json.
 # shellcheck disable=SC2154 # bats sets $stderr
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -33,6 +34,7 @@ is_mirrored() {
 	[ "$(records copy 2>&1)" = "$(records s)" ]
 }
 
+# bats test_tags=quick
 @test "every kind of change is replayed" {
 	start_server
 	printf '%s\t%s\n' gone:1 1 gone:2 2 old 1 | kv-set --bulk
@@ -48,6 +50,7 @@ is_mirrored() {
 	assert_equal "$(kv-get -d copy --count)" 3
 }
 
+# bats test_tags=quick
 @test "the expiry time is absolute, and unknown members are ignored" {
 	{
 		echo '{"at":"1","change":"set","key":"past","value":"1","ttl":99,' \
@@ -60,7 +63,6 @@ is_mirrored() {
 	copy_has a=1
 }
 
-# bats test_tags=full
 @test "input that is cut off anywhere leaves a state that the source had" {
 	{
 		event 1+ set a 1
@@ -84,6 +86,7 @@ is_mirrored() {
 	copy_has 'a=1 b=1 z=0'
 }
 
+# bats test_tags=quick
 @test "a commit may be repeated after a reconnection, but not abandoned" {
 	{
 		event 1+ set a 1
@@ -97,6 +100,7 @@ is_mirrored() {
 	copy_has 'a=1 b=1'
 }
 
+# bats test_tags=quick
 @test "a reset replaces the keys under --replace, and no others" {
 	printf '%s\t0\n' m:stale other | kv-set -d copy --bulk
 	{
@@ -116,6 +120,7 @@ is_mirrored() {
 	copy_has other=0
 }
 
+# bats test_tags=quick
 @test "without --replace, a reset deletes nothing" {
 	kv-set -d copy other 0
 	{
@@ -128,6 +133,7 @@ is_mirrored() {
 	copy_has 'a=1 other=0'
 }
 
+# bats test_tags=quick
 @test "a key that is damaged in the source keeps its value in the copy" {
 	printf '%s\tgood\n' m:a m:b m:stale | kv-set -d copy --bulk
 	{
@@ -143,7 +149,6 @@ is_mirrored() {
 	copy_has 'm:a=good m:b=1 m:c=1'
 }
 
-# bats test_tags=full
 @test "a large listing is written in pieces, and only when it is complete" {
 	value=$(head -c 1000000 /dev/zero | tr '\0' x)
 	printf "m:%s\\t$value\\n" {1..20} | kv-set -d s --bulk
@@ -156,6 +161,7 @@ is_mirrored() {
 	assert_equal "$(kv-get -d copy --print-version m:9)" 3
 }
 
+# bats test_tags=quick
 @test "--chunk splits a commit, but not before its end has been read" {
 	for key in a b c d; do
 		event 1+ set $key 1
@@ -181,6 +187,7 @@ is_mirrored() {
 	assert_equal "$(kv-get -d copy --print-version k)" 1
 }
 
+# bats test_tags=quick
 @test "a commit that the store refuses does not take earlier ones with it" {
 	{
 		event 1 set a 1
@@ -193,6 +200,7 @@ is_mirrored() {
 	copy_has a=1
 }
 
+# bats test_tags=quick
 @test "invalid events are refused" {
 	for bad in "$(event 2 set k)" "$(event 2 del)" "$(event 2 set '' 1)" \
 		"$(event 2 rename k)" '{"key":"k","value":"1"}' $'k\t1'; do

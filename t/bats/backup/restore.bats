@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-backup --restore.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -48,8 +49,10 @@ check_own() {
 	kv-backup --verify archive
 }
 
+# bats test_tags=quick
 @test "a restore can be undone in a directory" { check_own; }
 
+# bats test_tags=quick
 @test "a restore can be undone on a server" {
 	on_server
 	check_own

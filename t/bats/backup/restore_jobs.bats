@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # A restore keeps the delays of jobs, and the jobs and keys that it does not cover.
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # each test has its own variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -20,6 +21,7 @@ jobs_of() {
 	kv-queue list -v "$@" q:
 }
 
+# bats test_tags=quick
 @test "a dump keeps delays, on a directory and a server" {
 	KV_DIR=old add_jobs
 	kv-get -d old --dump >dump
@@ -46,6 +48,7 @@ jobs_of() {
 	assert_regex "$(kv-get --dump -p m:77 | sed -n 1p)" '"kv_dump":3'
 }
 
+# bats test_tags=quick
 @test "a restored job runs when it is due" {
 	kv-queue add -d old --delay 2 q: due
 	kv-get -d old --dump >dump
@@ -55,6 +58,7 @@ jobs_of() {
 	assert [ "$output" -ge "$(jq -r 'select(.due_ms).due_ms - 50' dump)" ]
 }
 
+# bats test_tags=quick
 @test "an archive keeps delays in bases and increments, and after pruning" {
 	export KV_DIR=old
 	kv-queue add --delay 1h q: base
@@ -69,7 +73,6 @@ jobs_of() {
 	assert_equal "$(jobs_of -d new)" "$(jobs_of)"
 }
 
-# bats test_tags=full
 @test "a cluster dumps, archives and restores delays" {
 	kv_setup
 	add_jobs
@@ -96,6 +99,7 @@ jobs_of() {
 	kv-set --bulk dump
 }
 
+# bats test_tags=quick
 @test "a job that was added after a restore is not overwritten either" {
 	kv-set -d lost colour blue
 	kv-get -d lost --dump | kv-set -d s --bulk
@@ -107,6 +111,7 @@ jobs_of() {
 	assert_equal "$(kv-get -d s "$key")" new
 }
 
+# bats test_tags=quick
 @test "a key that only has the length of a serial number is overwritten" {
 	export KV_DIR=s
 	printf '%s\told\n' card:4111111111111111 account:0000000123456789 | kv-set --bulk
@@ -158,7 +163,6 @@ jobs_of() {
 	refute_output --partial again
 }
 
-# bats test_tags=full
 @test "a stale dump needs no quorum, and keeps delays" {
 	in_ceph && skip 'these are clusters without Ceph'
 	for mode in masterless raft; do

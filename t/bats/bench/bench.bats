@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # bench.bats - kv-bench measures what it says, on whom it says.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -54,7 +55,6 @@ await_requests() {
 # The facts that each report must state, as a pattern for each.
 facts=(server durability CPU kernel 'file system' seed)
 
-# bats test_tags=full
 @test "a tour shows each kind of work with one client and with many" {
 	start_server
 	run -0 kv-bench --duration 0.05 --keys 500
@@ -68,7 +68,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get --count)" -eq 0 ]
 }
 
-# bats test_tags=full
 @test "a tour draws sparklines on a terminal only" {
 	start_server
 	run -0 script -qec 'kv-bench --duration 0.05 --keys 500' /dev/null 3>&-
@@ -77,7 +76,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -1 grep '[▁▂▃▄▅▆▇█]' plain
 }
 
-# bats test_tags=full
 @test "throughput has exactly its form" {
 	start_server
 	kv-bench throughput --prepopulate 0,100,1000 --writes 300 >out 2>facts
@@ -97,6 +95,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get --count)" -eq 0 ]
 }
 
+# bats test_tags=quick
 @test "throughput tells of keys that are not its own" {
 	start_server
 	kv-set mine 1
@@ -105,7 +104,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get mine)" = 1 ]
 }
 
-# bats test_tags=full
 @test "a load is measured over both protocols and both kinds of socket" {
 	start_server
 	for address in "$KV_ADDR" "127.0.0.1:$port"; do
@@ -121,6 +119,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	done
 }
 
+# bats test_tags=quick
 @test "what a load wrote is there" {
 	start_server
 	kv-bench load --keys 50 -n 1 --value-size 64 >/dev/null
@@ -132,7 +131,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get --count)" -lt 50 ]
 }
 
-# bats test_tags=full
 @test "Redis is measured the same way" {
 	start_redis
 	run -0 quick -a unix:redis.sock --verify --workload F
@@ -147,6 +145,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(redis dbsize)" = 0 ]
 }
 
+# bats test_tags=quick
 @test "the durability of Redis is told as it is set" {
 	start_redis --appendonly yes --appendfsync everysec
 	run -0 quick -a unix:redis.sock
@@ -206,7 +205,6 @@ facts=(server durability CPU kernel 'file system' seed)
 		<<<"$output"
 }
 
-# bats test_tags=full
 @test "requests that were due and never sent are told and timed" {
 	start_stall 1 3
 	run -0 kv-bench load -a unix:stall.sock --no-fill --mix get \
@@ -215,7 +213,6 @@ facts=(server durability CPU kernel 'file system' seed)
 		.all.response_us.count == .unsent + 1' <<<"$output"
 }
 
-# bats test_tags=full
 @test "a server that falls silent is given up after --timeout and exits 75" {
 	start_stall 10 60
 	run -75 kv-bench load -a unix:stall.sock --no-fill --mix get -n 100 \
@@ -245,7 +242,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -1 cmp run1 run3
 }
 
-# bats test_tags=full
 @test "JSON and CSV have all that was measured" {
 	start_server
 	quick --json --runs 2 --clients 1,4 >report
@@ -271,7 +267,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	grep -Eq '^#\[Mean +=' report
 }
 
-# bats test_tags=full
 @test "the picture is SVG with axes, units and a legend" {
 	start_server
 	quick --rate 20000,40000 --svg curve.svg >/dev/null
@@ -287,13 +282,13 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -74 quick --svg /dev/full
 }
 
+# bats test_tags=quick
 @test "--svg is refused before the run if gnuplot is missing" {
 	run -69 env PATH="$BUILD" kv-bench load -d s --svg curve.svg
 	assert_output --partial gnuplot-nox
 	[ ! -e s ]
 }
 
-# bats test_tags=full
 @test "in the picture a colour means one thing, and reads and writes stand apart" {
 	start_server
 	quick --rate 500,4000 -n 500 --svg curve.svg >/dev/null
@@ -308,7 +303,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	grep -qF 'dashed: service time' curve.svg
 }
 
-# bats test_tags=full
 @test "each of the workloads of YCSB runs" {
 	start_server
 	for workload in A B C D F; do
@@ -318,7 +312,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -2 quick --workload E
 }
 
-# bats test_tags=full
 @test "threads share the clients and the requests" {
 	start_server
 	run -0 kv-bench load --keys 100 -n 1001 --clients 5 -T 3 --mix get --json
@@ -327,7 +320,6 @@ facts=(server durability CPU kernel 'file system' seed)
 	jq -en 'input | .results[0].operations == 1001' <<<"$output"
 }
 
-# bats test_tags=full
 @test "a server that dies is told, with what was measured, and exits 69" {
 	start_server
 	kv-bench load --keys 100 --duration 60 --warmup 0 >out 2>err &

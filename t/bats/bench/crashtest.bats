@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # crashtest.bats - kv-crashtest tells whether data was lost, and what it looked
 # at.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -23,13 +24,13 @@ line() {
 	refute_output
 }
 
-# bats test_tags=full
 @test "one with several event loops loses nothing either" {
 	run -0 kv-crashtest kill --rounds 6 --threads 3 --clients 9 --keys 300 -d .
 	assert_line --index -1 \
 		'Result: PASS (100% durability for acknowledged writes)'
 }
 
+# bats test_tags=quick
 @test "the history of a killed server is written and is linearizable" {
 	run -0 kv-crashtest kill --rounds 3 -d . --history h
 	[ "$(wc -l <h)" -gt 100 ]
@@ -39,6 +40,7 @@ line() {
 	assert_output --partial 'linearizable: '
 }
 
+# bats test_tags=quick
 @test "a lie in that history is found" {
 	kv-crashtest kill --rounds 2 -d . --history h >/dev/null
 	awk '!done && /"op":"get".*"value":"/ {
@@ -48,11 +50,13 @@ line() {
 	assert_output --partial "'never' was read but never written"
 }
 
+# bats test_tags=quick
 @test "the summary of a kill is one JSON object" {
 	run -0 kv-crashtest kill --rounds 1 -d . --json
 	assert_output --regexp '^\{"rounds":1,.*"lost":0,.*"result":"PASS"\}$'
 }
 
+# bats test_tags=quick
 @test "a server that never starts is told, with where its messages are" {
 	mkdir bin
 	printf '#!/bin/sh\nexit 1\n' >bin/kv-serve
@@ -72,17 +76,16 @@ power_cuts() {
 	assert_line --index 2 'Result: PASS'
 }
 
-# bats test_tags=full
 @test "power cuts leave the store whole" {
 	power_cuts ${KV_CRASHTEST_STATES:+--states "$KV_CRASHTEST_STATES"}
 }
 
-# bats test_tags=full
 @test "a small number of crash states is a sample of about that size" {
 	power_cuts --states 1000
 	refute_output --regexp 'states=[0-9]{6}'
 }
 
+# bats test_tags=quick
 @test "a sound history is linearizable" {
 	{ line 1 set '"a"' 1 2; line 2 get '"a"' 3 4; } >h
 	run -0 kv-crashtest verify h
@@ -90,6 +93,7 @@ power_cuts() {
 	run -0 kv-crashtest verify - <h
 }
 
+# bats test_tags=quick
 @test "a stale read is found and shown with what contradicts it" {
 	{
 		line 1 set '"a"' 1 2
@@ -124,12 +128,12 @@ power_cuts() {
 	assert_output --partial "'h' line 2: 'jump' is not a known op"
 }
 
+# bats test_tags=quick
 @test "a history that is not there exits 74" {
 	run -74 kv-crashtest verify nothing
 	assert_output --partial "cannot open 'nothing'"
 }
 
-# bats test_tags=full
 @test "the disk is measured in each way" {
 	run -0 kv-crashtest disk -d .
 	assert_line --regexp '^appending +[0-9]+ '
@@ -172,7 +176,6 @@ power_cuts() {
 	assert_line 'Result: PASS'
 }
 
-# bats test_tags=full
 @test "a simulated cluster does the same whenever its seed is given" {
 	for nodes in 3 5; do
 		kv-crashtest sim --seed 7 --seeds 1 --nodes "$nodes" --json \
@@ -187,7 +190,6 @@ power_cuts() {
 		<(kv-crashtest sim --seed 8 --seeds 1 --json)
 }
 
-# bats test_tags=full
 @test "a simulated solo server does the same whenever its seed is given" {
 	kv-crashtest sim --mode solo --seed 1 --seeds 3 --trace >once 2>&1
 	kv-crashtest sim --mode solo --seed 1 --seeds 3 --trace >again 2>&1
@@ -217,12 +219,10 @@ storm() {
 	assert_output ''
 }
 
-# bats test_tags=full
 @test "a cluster in a storm loses nothing that it acknowledged" {
 	storm raft
 }
 
-# bats test_tags=full
 @test "nor does a masterless one" {
 	storm masterless
 }

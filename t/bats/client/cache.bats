@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-cache: a command's output, stored under a key.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -10,6 +11,7 @@ setup() {
 	mkfifo go held
 }
 
+# bats test_tags=quick
 @test "the bytes are exact, from the command and from the cache" {
 	: >empty
 	printf 'a\n\n' >newlines
@@ -22,6 +24,7 @@ setup() {
 	done
 }
 
+# bats test_tags=quick
 @test "a hit needs no server" {
 	kv-set k value
 	run -0 kv-cache k false
@@ -29,6 +32,7 @@ setup() {
 	[ ! -e s/kv.sock ]
 }
 
+# bats test_tags=quick
 @test "a failure is printed and not stored, and nor are messages" {
 	run -3 --separate-stderr kv-cache k sh -c 'echo part; echo why >&2; exit 3'
 	assert_output part
@@ -40,6 +44,7 @@ setup() {
 	assert_output $'a\nb'
 }
 
+# bats test_tags=quick
 @test "a damaged value is replaced" {
 	kv-cache k echo first-output
 	kv-serve --stop
@@ -49,6 +54,7 @@ setup() {
 	assert_equal "$(kv-cache k false)" second
 }
 
+# bats test_tags=quick
 @test "the output is stored after a restart of the server" {
 	unset KV_DIR
 	start_server
@@ -89,6 +95,7 @@ is_new() { [ "$(kv-cache short echo new)" = new ]; }
 	assert_output $'input\nouter'
 }
 
+# bats test_tags=quick
 @test "a reader that stops early does not keep the output from being stored" {
 	assert_equal "$(kv-cache k seq 100000 | head -n 1)" 1
 	assert_equal "$(kv-cache k false | wc -l)" 100000
@@ -102,7 +109,6 @@ is_new() { [ "$(kv-cache short echo new)" = new ]; }
 	run -1 kv-get k
 }
 
-# bats test_tags=full
 @test "output over the limit of a value is printed whole, and is an error" {
 	run -65 bash -c 'set -o pipefail; kv-cache k head -c 70M /dev/zero 2>err | wc -c'
 	assert_output 73400320

@@ -1,6 +1,7 @@
 # client.bats - how the client programs find a store, and what they make of
 # servers that are not there, fall silent, or die.
 # shellcheck disable=SC2154 # the helper sets server and port
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -12,13 +13,13 @@ numbers() {
 	seq 1 "$1" | sed 's/.*/key&\tvalue &/'
 }
 
-# bats test_tags=full
 @test "KV_ADDR names the server" {
 	start_server
 	kv-set k v
 	[ "$(kv-get k)" = v ]
 }
 
+# bats test_tags=quick
 @test "-a goes before KV_ADDR, over TCP and the Unix socket" {
 	start_server
 	export KV_ADDR=127.0.0.1:1
@@ -27,6 +28,7 @@ numbers() {
 	[ "$(kv-get -a "localhost:$port" k)" = tcp ]
 }
 
+# bats test_tags=quick
 @test "-d finds the server that holds the directory" {
 	start_server
 	unset KV_ADDR
@@ -35,6 +37,7 @@ numbers() {
 	[ "$(kv-get -a "127.0.0.1:$port" k)" = v ]
 }
 
+# bats test_tags=quick
 @test "-d finds a server whose socket is elsewhere" {
 	mkdir elsewhere
 	start_server --socket "$PWD/elsewhere/sock"
@@ -43,6 +46,7 @@ numbers() {
 	[ "$(kv-get -a "unix:$PWD/elsewhere/sock" k)" = v ]
 }
 
+# bats test_tags=quick
 @test "-d works again by itself once the server is gone" {
 	start_server
 	kv-set k v
@@ -52,6 +56,7 @@ numbers() {
 	[ "$(kv-get -d s k)" = w ]
 }
 
+# bats test_tags=quick
 @test "addresses are tried in turn" {
 	start_server
 	kv-set k v
@@ -59,6 +64,7 @@ numbers() {
 	[ "$(kv-get -a "127.0.0.1:$port,127.0.0.1:1" k)" = v ]
 }
 
+# bats test_tags=quick
 @test "no server exits 69 and says what to do" {
 	run -69 kv-get -a 127.0.0.1:1 k
 	assert_output --partial "cannot connect to '127.0.0.1:1'"
@@ -67,11 +73,13 @@ numbers() {
 	run -69 kv-del -a "unix:$PWD/nobody" k
 }
 
+# bats test_tags=quick
 @test "a name that nobody knows exits 69 and is named" {
 	run -69 kv-get -a no-such-host.invalid:65432 k
 	assert_output --partial no-such-host.invalid
 }
 
+# bats test_tags=quick
 @test "a read from a silent server times out with 75" {
 	start_server
 	kv-set k v
@@ -83,6 +91,7 @@ numbers() {
 	[ "$(kv-get k)" = v ]
 }
 
+# bats test_tags=quick
 @test "a write to a silent server has an unknown outcome and exits 75" {
 	start_server
 	kill -STOP "$server"
@@ -118,7 +127,6 @@ numbers() {
 	[ "$(kv-get k)" = w ]
 }
 
-# bats test_tags=full
 @test "the formats go through a server unchanged" {
 	start_server
 	for i in $(seq 1 30); do
@@ -135,7 +143,6 @@ numbers() {
 	[ "$(kv-get --count)" -eq 30 ]
 }
 
-# bats test_tags=full
 @test "a long scan through a server comes in pages, in order and whole" {
 	start_server
 	seq -f 'key%06.0f' 1 60000 | sed 's/.*/&\tthe value of & is long/' >records
@@ -146,7 +153,6 @@ numbers() {
 	[ "$(kv-get --count --prefix key05)" -eq 10000 ]
 }
 
-# bats test_tags=full
 @test "a scan shows one moment, whatever is written meanwhile" {
 	start_server
 	seq -f 'key%06.0f' 1 60000 | sed 's/.*/&\told/' | kv-set --bulk
@@ -165,7 +171,6 @@ numbers() {
 	run ! grep -c new rest
 }
 
-# bats test_tags=full
 @test "a large value goes through a server" {
 	start_server
 	head -c 20000000 /dev/urandom >value
@@ -175,7 +180,6 @@ numbers() {
 	[ "$(kv-get text | wc -c)" -eq 100000 ]
 }
 
-# bats test_tags=full
 @test "a command line of large values comes in several replies" {
 	start_server
 	head -c 3000000 /dev/zero | tr '\0' v >value
@@ -204,7 +208,6 @@ numbers() {
 	run -1 kv-get --keys
 }
 
-# bats test_tags=full
 @test "one key is read in one send and one receive" {
 	command -v strace >/dev/null || skip "no strace here"
 	sanitized && skip "a sanitizer does not go with strace"
@@ -222,7 +225,6 @@ numbers() {
 	done
 }
 
-# bats test_tags=full
 @test "a distant scan goes on if the server has no buffers to read ahead" {
 	cat >distant.c <<-'END'
 		#define _GNU_SOURCE

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # collections.bats - collections and numbered databases in the client programs.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a subshell
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -45,7 +46,6 @@ check_printing() {
 	kv-get -d s --dump | cmp - served
 }
 
-# bats test_tags=full
 @test "a dump and --json restore every type, TTL and database" {
 	fill_small
 	fill_large 2500
@@ -68,7 +68,6 @@ check_printing() {
 	cmp <(kv-get -d json -p '') <(kv-get -p '')
 }
 
-# bats test_tags=full
 @test "a dump with many elements replaces its prefix in pieces" {
 	seq 100001 | jq -cs '{key: "p:b", type: "list", value: .}' |
 		kv-set -d source --bulk --json
@@ -79,7 +78,6 @@ check_printing() {
 	kv-get --dump | cmp - large
 }
 
-# bats test_tags=full
 @test "a large collection is one write, or several with --chunk" {
 	local records
 
@@ -99,7 +97,6 @@ check_printing() {
 	for records in loaded*; do cmp wanted "$records"; done
 }
 
-# bats test_tags=full
 @test "a scan reads a large collection from its snapshot" {
 	local page cursor n
 
@@ -117,7 +114,6 @@ check_printing() {
 	assert_equal "$cursor $n" 'null 200010000'
 }
 
-# bats test_tags=full
 @test "rights apply to collections, also where a scan has no snapshot" {
 	fill_small
 	fill_large 9000
@@ -132,6 +128,7 @@ check_printing() {
 	run -77 kv-set --bulk --json <<<'{"key":"z","type":"set","value":["a"]}'
 }
 
+# bats test_tags=quick
 @test "a client that reads only strings never sees a head" {
 	redis hset h f v
 	run -0 talk '{"op":"get","key":"h"}' '{"op":"scan"}' '{"op":"mget","keys":["h"]}'
@@ -144,6 +141,7 @@ check_printing() {
 	assert_output --partial "'h' holds a collection"
 }
 
+# bats test_tags=quick
 @test "an invalid collection is refused, and nothing is stored" {
 	local record why
 
@@ -168,6 +166,7 @@ check_printing() {
 	[ "$(kv-get --count)" = 0 ]
 }
 
+# bats test_tags=quick
 @test "a continued stream keeps its IDs and its count, and a replaced one does not" {
 	redis xadd x 1-0 f v
 	redis xadd x 9-0 f v
@@ -180,12 +179,14 @@ check_printing() {
 	assert_output --regexp '"last_id":"2-0","max_deleted_id":"0-0","entries_added":"?1'
 }
 
+# bats test_tags=quick
 @test "a stream's last ID is by default its highest, also if that is deleted" {
 	kv-set --bulk --json <<<'{"key":"x","type":"stream","max_deleted_id":"8-0","value":[["5-0",["f","v"]]]}'
 	run -0 kv-get --dump
 	assert_output --partial '"last_id":"8-0","max_deleted_id":"8-0"'
 }
 
+# bats test_tags=quick
 @test "TTLs, conditions and kv-del work on collections" {
 	local version
 
@@ -203,6 +204,7 @@ check_printing() {
 	[ "$(redis dbsize)" = 0 ]
 }
 
+# bats test_tags=quick
 @test "--db addresses a database" {
 	fill_small
 	kv-set --db 3 new 1
@@ -262,6 +264,7 @@ check_printing() {
 	assert_line --regexp $'\tcollection\tl\tlist\t100$'
 }
 
+# bats test_tags=quick
 @test "on the wire, a write to a collection is a del with a type" {
 	local fd line=
 
@@ -346,7 +349,6 @@ check_printing() {
 	is_current --prefix big:x
 }
 
-# bats test_tags=full
 @test "a follower dumps and loads collections; a masterless cluster refuses them" {
 	fill_small
 	fill_large 1500

@@ -1,4 +1,5 @@
 # crud.bats - create, read, update and delete, through a server.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -6,17 +7,20 @@ setup() {
 	start_server
 }
 
+# bats test_tags=quick
 @test "a key that was never set exits 1 and prints nothing" {
 	run -1 kv-get nobody
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "a value that was set is read back" {
 	kv-set colour blue
 	run -0 kv-get colour
 	assert_output blue
 }
 
+# bats test_tags=quick
 @test "a second value takes the place of the first" {
 	kv-set colour blue
 	kv-set colour green
@@ -24,6 +28,7 @@ setup() {
 	[ "$(kv-get --count)" -eq 1 ]
 }
 
+# bats test_tags=quick
 @test "a deleted key is gone, and deleting it again exits 1" {
 	kv-set colour blue
 	run -0 kv-del colour
@@ -33,6 +38,7 @@ setup() {
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "a deleted key can be set again" {
 	kv-set colour blue
 	kv-del colour
@@ -40,19 +46,20 @@ setup() {
 	[ "$(kv-get colour)" = red ]
 }
 
+# bats test_tags=quick
 @test "an empty value is a value" {
 	kv-set nothing ''
 	run -0 kv-get nothing
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "a value of a megabyte of random bytes comes back the same" {
 	head -c 1048576 /dev/urandom >value
 	kv-set big - <value
 	kv-get big | cmp - value
 }
 
-# bats test_tags=full
 @test "the largest key and the largest value are stored; one byte more is not" {
 	key=$(head -c 65536 /dev/zero | tr '\0' k)
 	kv-set "$key" 1
@@ -66,6 +73,7 @@ setup() {
 	run -1 kv-get larger
 }
 
+# bats test_tags=quick
 @test "the same key is found over TCP and over the Unix socket" {
 	kv-set -a "127.0.0.1:$port" colour blue
 	[ "$(kv-get -a "unix:$PWD/s/kv.sock" colour)" = blue ]
@@ -143,7 +151,6 @@ setup() {
 	[ "$(wc -l <versions)" -eq 4 ]
 }
 
-# bats test_tags=full
 @test "an id comes back with its answer, and answers keep the order" {
 	for i in $(seq 1 500); do
 		echo "{\"id\":$i,\"op\":\"set\",\"key\":\"k$i\",\"value\":\"$i\"}"
@@ -155,7 +162,6 @@ setup() {
 	done | cmp - ids
 }
 
-# bats test_tags=full
 @test "a scan goes on where its cursor says, until there is none" {
 	numbers 250 | kv-set --bulk
 	cursor=

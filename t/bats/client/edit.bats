@@ -1,5 +1,6 @@
 # edit.bats - kv-edit.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -9,6 +10,7 @@ setup() {
 	mkdir tmp
 }
 
+# bats test_tags=quick
 @test "a filter changes the value, and the expiry time and the vector stay" {
 	echo '[1,2]' | kv-set --ttl 1h --vector - k old
 	before=$(kv-get --dump | sed -n 2p)
@@ -16,6 +18,7 @@ setup() {
 	assert_equal "$(kv-get --dump | sed -n 2p)" "${before/old/new}"
 }
 
+# bats test_tags=quick
 @test "a filter that fails, prints nothing or never ends changes nothing" {
 	kv-set k old
 	run -3 kv-edit k sh -c 'echo half; exit 3'
@@ -29,6 +32,7 @@ setup() {
 	[ "$(kv-get --print-version k)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "a final newline stays only if the value had one, or with --exact" {
 	kv-set k a
 	kv-edit k echo b
@@ -38,6 +42,7 @@ setup() {
 	kv-get k | cmp - <(echo d)
 }
 
+# bats test_tags=quick
 @test "a missing key needs --default, and a collection is refused" {
 	echo '{"key":"l","type":"list","value":["a"]}' | kv-set -b -j
 	run -1 kv-edit k cat
@@ -45,6 +50,7 @@ setup() {
 	run -65 kv-edit l cat
 }
 
+# bats test_tags=quick
 @test "a filter runs again after a conflict, up to --tries" {
 	kv-set k 1
 	kv-edit k sh -c '[ -e ran ] || kv-set k 10; touch ran; jq ". + 1"'
@@ -53,6 +59,7 @@ setup() {
 	[ "$(kv-get k)" = 13 ]
 }
 
+# bats test_tags=quick
 @test "an editor's text is stored, or else kept in its file" {
 	kv-set k old
 	EDITOR='true; LC_ALL=C sed -i s/old/new/' kv-edit k
@@ -68,6 +75,7 @@ setup() {
 	[ "$(kv-get k)" = other ]
 }
 
+# bats test_tags=quick
 @test "an editor that changes nothing is reported, and a filter is not" {
 	kv-set k old
 	EDITOR=true run -0 kv-edit k
@@ -77,6 +85,7 @@ setup() {
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "after SIGTERM, the editor's file is removed or named" {
 	kv-set k old
 	EDITOR='kill $PPID; tail -f' run -143 kv-edit k
@@ -119,7 +128,6 @@ setup() {
 	assert_output --partial 'cannot be checked'
 }
 
-# bats test_tags=full
 @test "a person who breaks JSON can edit again, quit or store it" {
 	# It is as slow as a person, and removes one character.
 	export EDITOR='sed -i "s/.]/]/"'
@@ -164,11 +172,11 @@ count_through_failover() {
 	count_through_failover 4 20
 }
 
-# bats test_tags=full
 @test "20 processes count to 1,000 through a failover" {
 	count_through_failover 20 50
 }
 
+# bats test_tags=quick
 @test "a filter ends when kv-edit is killed" {
 	kv-set k 1
 	run -143 kv-edit k sh -c 'exec 9>running; flock 9; kill $PPID; exec tail -f /dev/null'

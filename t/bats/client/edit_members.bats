@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-edit --set, --unset and --keys-from.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -17,12 +18,14 @@ edits() {
 	assert_equal "$(kv-get k)" "$2"
 }
 
+# bats test_tags=quick
 @test "a value is typed as in a condition" {
 	edits '{}' '{"n":1.50,"s":"New York","z":"007","q":"12","t":true,"l":[1],"e":"","x":"a=\"b"}' \
 		--set n=1.50 --set 's=New York' --set z=007 --set 'q="12"' --set t=true \
 		--set 'l=[1]' --set 'e=""' --set "x='a=\"b'"
 }
 
+# bats test_tags=quick
 @test "all other bytes stay" {
 	edits '{"id":12345678901234567890123,"a":1e2,"s":"\u00e9"}' \
 		'{"id":12345678901234567890123,"a":2,"s":"\u00e9"}' --set a=2
@@ -32,6 +35,7 @@ edits() {
 	edits '{ "a":1 }' '{  }' --unset a
 }
 
+# bats test_tags=quick
 @test "a path finds what a condition finds" {
 	edits '{"a":{"b":1}}' '{"a":{"b":2,"c":{"d":3}}}' --set a.b=2 --set a.c.d=3
 	edits '{"a.b":1}' '{"a.b":2}' --set a.b=2
@@ -61,18 +65,22 @@ check_many() {
 	dump | cmp - before
 }
 
+# bats test_tags=quick
 @test "all values change or none, in a directory" { check_many; }
 
+# bats test_tags=quick
 @test "all values change or none, on a server" {
 	on_server
 	check_many
 }
 
+# bats test_tags=quick
 @test "all values change or none, in a Raft cluster" {
 	on_raft
 	check_many
 }
 
+# bats test_tags=quick
 @test "a dry run shows the changes, and an empty list is no error" {
 	printf '%s\t%s\n' a '{"n":1}' b '{"n":2}' | kv-set --bulk
 	run -0 kv-edit --keys-from - --dry-run --set n=2 <<<$'b\na\na'

@@ -1,5 +1,6 @@
 # env.bats - kv-env: keys as environment variables.
 # shellcheck disable=SC2016,SC2154 # text for other shells; bats sets $stderr
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -27,6 +28,7 @@ hard_text() {
 		'\r\n\r\r\n\xef\xbb\xbf\x01\x7f\e[2J\xc2\x9b\t日本語\\\n\r\n\n'
 }
 
+# bats test_tags=quick
 @test "keys under the prefix become sorted export commands" {
 	printf '%s\t%s\n' app:db/host db.example.org app:Log-Level.2 "it's" \
 		app:empty '' apple other | kv-set --bulk
@@ -36,6 +38,7 @@ export EMPTY=''
 export LOG_LEVEL_2='it'\\''s'"
 }
 
+# bats test_tags=quick
 @test "every byte arrives exactly, through eval and through --exec" {
 	{
 		printf '%b' "$(printf '\\0%o' {1..255})" "\\xe6'\\x81'"
@@ -52,6 +55,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	[ ! -e ran ]
 }
 
+# bats test_tags=quick
 @test "a terminal gets no control characters, and the same values" {
 	hard_text >value
 	kv-set app:v - <value
@@ -61,6 +65,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	sh -c '. ./shown; printf %s "$V"' | cmp - value
 }
 
+# bats test_tags=quick
 @test "kv-set's env format reads the output" {
 	hard_text >value
 	kv-set app:V - <value
@@ -70,11 +75,13 @@ export LOG_LEVEL_2='it'\\''s'"
 	assert_equal "$(dump -d copy)" "$(dump)"
 }
 
+# bats test_tags=quick
 @test "keys that give the same name are refused" {
 	printf '%s\t1\n' app:DB_HOST app:a app:db/host | kv-set --bulk
 	refused 65 "'app:DB_HOST' and 'app:db/host' both become DB_HOST"
 }
 
+# bats test_tags=quick
 @test "a key without a valid name is refused" {
 	kv-set app:+first 1
 	for key in app: app:2fa app:größe 'app:a\000b'; do
@@ -83,18 +90,19 @@ export LOG_LEVEL_2='it'\\''s'"
 	done
 }
 
+# bats test_tags=quick
 @test "a value with NUL is refused" {
 	printf '%s\t%s\n' app:a 1 app:b 'x\000y' | kv-set --bulk
 	refused 65 "the value of 'app:b' contains a NUL byte"
 }
 
+# bats test_tags=quick
 @test "an unreachable store and an unused prefix are errors" {
 	refused 69 'none.sock' -a unix:none.sock
 	kv-set other 1
 	refused 1 "no key begins with 'app:'"
 }
 
-# bats test_tags=full
 @test "a protected name needs --allow" {
 	for key in path ld/preload ld-audit bash.env env ifs ps4 shellopts \
 		prompt_command gconv/path pythonpath node/options perl5opt \
@@ -109,6 +117,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	assert_output $'prod\n/srv'
 }
 
+# bats test_tags=quick
 @test "ordinary settings are not protected" {
 	printf 'app:%s\t1\n' db/path node/env host port user tz log/level \
 		shell_timeout | kv-set --bulk
@@ -116,7 +125,6 @@ export LOG_LEVEL_2='it'\\''s'"
 	assert_equal ${#lines[@]} 8
 }
 
-# bats test_tags=full
 @test "no variable of bash's own runs a stored command or changes a value" {
 	value='a[$(touch ran)]'
 	for name in $(env -i bash -c 'true | true; compgen -v'); do
@@ -129,6 +137,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	[ ! -e ran ]
 }
 
+# bats test_tags=quick
 @test "the longest variable that the kernel takes is the limit" {
 	most=$((32 * $(getconf PAGESIZE) - 3))
 	repeat $most | kv-set app:v -
@@ -138,6 +147,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	refused 65 'too long for a variable'
 }
 
+# bats test_tags=quick
 @test "an environment that no program could be started with is refused" {
 	value=$(repeat 100000)
 	for i in {1..64}; do
@@ -169,7 +179,6 @@ export LOG_LEVEL_2='it'\\''s'"
 	assert_equal "$(kv-get app:v)" 2
 }
 
-# bats test_tags=full
 @test "variables of several pages come from one snapshot" {
 	unset KV_DIR
 	start_server

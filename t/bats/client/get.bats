@@ -1,4 +1,5 @@
 # get.bats - kv-get on a store directory, without a server.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -11,6 +12,7 @@ fill() {
 		kv-set -d s --bulk
 }
 
+# bats test_tags=quick
 @test "a value comes back byte for byte" {
 	head -c 100000 /dev/urandom >value
 	kv-set -d s k - <value
@@ -18,11 +20,13 @@ fill() {
 	cmp value back
 }
 
+# bats test_tags=quick
 @test "no newline is added where stdout is no terminal" {
 	kv-set -d s k 'no newline'
 	[ "$(kv-get -d s k | wc -c)" -eq 10 ]
 }
 
+# bats test_tags=quick
 @test "a newline is added on a terminal" {
 	kv-set -d s k value
 	script -qec 'stty -opost; kv-get -d s k' /dev/null >typed
@@ -30,30 +34,35 @@ fill() {
 	[ "$(tail -c 1 typed | od -An -c | tr -d ' ')" = '\n' ]
 }
 
+# bats test_tags=quick
 @test "an empty value prints nothing and exits 0" {
 	kv-set -d s k ''
 	run -0 kv-get -d s k
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "a key that was never set exits 1 and prints nothing" {
 	fill
 	run -1 kv-get -d s nobody
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "several keys print a record a line, in the order given" {
 	fill
 	run -0 kv-get -d s c a
 	assert_output $'c\t3\na\t1'
 }
 
+# bats test_tags=quick
 @test "several keys with one missing print the others and exit 1" {
 	fill
 	run -1 kv-get -d s a nobody c
 	assert_output $'a\t1\nc\t3'
 }
 
+# bats test_tags=quick
 @test "a dash reads the keys from a file" {
 	kv-set -d s a 1
 	kv-set -d s b 2
@@ -62,18 +71,21 @@ fill() {
 	assert_output $'b\t2\na\t1'
 }
 
+# bats test_tags=quick
 @test "more keys than one request takes all come" {
 	seq 1 2500 | sed 's/.*/&\t&/' | kv-set -d s --bulk
 	kv-get -d s $(seq 2500 -1 1) >out
 	seq 2500 -1 1 | sed 's/.*/&\t&/' | cmp - out
 }
 
+# bats test_tags=quick
 @test "--prefix prints the records whose keys begin so, in order" {
 	fill
 	run -0 kv-get -d s --prefix user:
 	assert_output $'user:1\tada\nuser:2\tgrace'
 }
 
+# bats test_tags=quick
 @test "an empty prefix prints everything" {
 	fill
 	run -0 kv-get -d s --prefix ''
@@ -82,18 +94,21 @@ fill() {
 	[ ${#lines[@]} -eq 5 ]
 }
 
+# bats test_tags=quick
 @test "a prefix that nothing has exits 1 and prints nothing" {
 	fill
 	run -1 kv-get -d s --prefix nobody
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "--range takes FROM in and leaves TO out" {
 	fill
 	run -0 kv-get -d s --range a c
 	assert_output $'a\t1\nb\t2'
 }
 
+# bats test_tags=quick
 @test "an empty end of a range is no bound" {
 	fill
 	run -0 kv-get -d s --keys --range c ''

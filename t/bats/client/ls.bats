@@ -1,5 +1,6 @@
 # ls.bats - kv-ls, and the scans with sizes that it sends.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -22,6 +23,7 @@ check_top_level() {
 	[ "$(kv-ls user: | grep -c $'^2\t100\t')" = 5000 ]
 }
 
+# bats test_tags=quick
 @test "it lists one level, counts exactly and marks estimates" {
 	records | kv-set --bulk
 	check_top_level
@@ -68,6 +70,7 @@ mixed_records() {
 	done
 }
 
+# bats test_tags=quick
 @test "a scan with separators returns folders, and pages can be pipelined" {
 	unset KV_DIR
 	start_server
@@ -88,6 +91,7 @@ mixed_records() {
 	assert_line -n 2 --partial 'no scan of this connection'
 }
 
+# bats test_tags=quick
 @test "pages can be pipelined at every node of a cluster" {
 	unset KV_DIR
 	printf '{"op":"scan","from":"a","sizes":true,"separators":"-","limit":1%s}\n' \
@@ -103,6 +107,7 @@ mixed_records() {
 	done
 }
 
+# bats test_tags=quick
 @test "the sample covers the whole folder" {
 	seq 10000 29999 |
 		awk '{ printf "k:%d\t%0*d\n", $1, $1 < 20000 ? 1 : 199, 0 }' |

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-mv: renaming keys and prefixes.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -48,6 +49,7 @@ check_prefix() {
 	run -1 kv-get log:list
 }
 
+# bats test_tags=quick
 @test "a prefix moves into itself and back in a directory" { check_prefix; }
 
 @test "a prefix moves into itself and back on a server" {
@@ -60,6 +62,7 @@ check_prefix() {
 	check_prefix
 }
 
+# bats test_tags=quick
 @test "a taken name changes nothing, unless forced" {
 	printf '%s\t%s\n' a:1 1 a:2 2 b:2 old b:3 3 | kv-set --bulk
 	dump >before
@@ -74,6 +77,7 @@ check_prefix() {
 	assert_equal "$(dump)" $'2\t2\n3\t1'
 }
 
+# bats test_tags=quick
 @test "a shorter prefix overwrites no key that stays" {
 	printf '%s\t%s\n' a:b:1 moves a:1 stays a:b:b:1 moves | kv-set --bulk
 	run -1 kv-mv -p a:b: a:

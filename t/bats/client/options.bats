@@ -1,4 +1,5 @@
 # options.bats - what all programs have in common on the command line.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -7,6 +8,7 @@ setup() {
 		kv-ls kv-edit kv-stat kv-watch kv-env kv-queue kv-cache kv-mv)
 }
 
+# bats test_tags=quick
 @test "--help prints a usage on standard output and exits 0" {
 	for program in "${programs[@]}"; do
 		"$program" --help >out 2>err
@@ -16,6 +18,7 @@ setup() {
 	done
 }
 
+# bats test_tags=quick
 @test "--version prints name and version and exits 0" {
 	for program in "${programs[@]}"; do
 		run -0 "$program" --version
@@ -23,6 +26,7 @@ setup() {
 	done
 }
 
+# bats test_tags=quick
 @test "an unknown option exits 2 and points to --help" {
 	for program in "${programs[@]}"; do
 		run -2 "$program" --frobnicate
@@ -32,6 +36,7 @@ setup() {
 	done
 }
 
+# bats test_tags=quick
 @test "the options that had no effect are refused, and nothing is stored" {
 	run -2 kv-queue work -d s --strict q: true
 	assert_output --partial --strict
@@ -42,6 +47,7 @@ setup() {
 	[ ! -e s ]
 }
 
+# bats test_tags=quick
 @test "an option without its argument exits 2" {
 	run -2 kv-get -d
 	run -2 kv-set -a
@@ -49,6 +55,7 @@ setup() {
 	run -2 kv-serve --port
 }
 
+# bats test_tags=quick
 @test "numbers are taken strictly" {
 	for bad in '' x 1x ' 1' -1 +1 0x10 1e3 99999999999999999999; do
 		run -2 kv-serve -d s --port "$bad"
@@ -183,7 +190,6 @@ without_o_tmpfile() {
 		-P "$PWD/spool" -e inject=openat:error=EOPNOTSUPP "$@"
 }
 
-# bats test_tags=full
 @test "pipes are buffered in a directory without O_TMPFILE" {
 	strace -o /dev/null true || skip "strace may not trace here"
 	mkdir spool

@@ -1,6 +1,7 @@
 # pipelines.bats - kv-del --keys-from and --dry-run, kv-get --wait, and
 # kv-watch --key and --times.
 # shellcheck disable=SC2154 # the helper and bats set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -33,6 +34,7 @@ start_waiter() {
 	eventually has_sockets $waiter "$1"
 }
 
+# bats test_tags=quick
 @test "what kv-get prints is deleted, as records, keys or with NULs" {
 	for how in -H -k -k0; do
 		keys 'a\tb' 'a\nb' 'a\\b' 'a\377' 'a\r' 'a ' v
@@ -44,6 +46,7 @@ start_waiter() {
 	done
 }
 
+# bats test_tags=quick
 @test "one-letter items that end with NUL are not taken for UTF-16" {
 	keys ab
 	for list in 'a\0b\0' '\0a\0b' 'a\0b\0cd\0' 'a\0b\0c\nd\0'; do
@@ -67,6 +70,7 @@ start_waiter() {
 	done
 }
 
+# bats test_tags=quick
 @test "a key that is missed because of a stray space deletes nothing" {
 	keys a b
 	run -65 kv-del --keys-from - <<<$'a\nb '
@@ -74,6 +78,7 @@ start_waiter() {
 	assert_equal "$(kv-get -c)" 2
 }
 
+# bats test_tags=quick
 @test "keys whose spaces are meant are deleted with -0, or with both spellings" {
 	keys a 'a ' b c
 	printf '%s\n' 'a ' b >list
@@ -87,6 +92,7 @@ start_waiter() {
 	run -1 kv-get a
 }
 
+# bats test_tags=quick
 @test "a stray space is found after keys whose values exceed one reply" {
 	serve --max-memory 64M
 	for n in 1 2 3 4; do
@@ -99,6 +105,7 @@ start_waiter() {
 	assert_equal "$(kv-get -c)" 5
 }
 
+# bats test_tags=quick
 @test "a list may have CRLF, byte order marks, empty lines and duplicates" {
 	keys a b c d
 	printf '\357\273\277a\r\n\r\n\357\273\277b\r\na\r\nnone\r\nc' >list
@@ -133,6 +140,7 @@ start_waiter() {
 	assert_equal "$(kv-get -c)" 500
 }
 
+# bats test_tags=quick
 @test "kv-del deletes the key - only after --" {
 	keys - a
 	run -2 kv-del - <<<a
@@ -223,7 +231,6 @@ start_waiter() {
 	assert_equal "$(cat got)" yes
 }
 
-# bats test_tags=full
 @test "a wait and a history survive a failover" {
 	kv_setup --nodes 3
 	start_waiter 2 ready
@@ -283,7 +290,6 @@ is_compacted() {
 	kv-watch --once --after 0 old | grep -q reset
 }
 
-# bats test_tags=full
 @test "after compaction, a history has what is left and says where it ends" {
 	serve --history 2M
 	kv-set old kept

@@ -1,4 +1,5 @@
 # set.bats - kv-set of one key on a store directory, without a server.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -10,12 +11,14 @@ value_of() {
 	kv-get -d s "$1"
 }
 
+# bats test_tags=quick
 @test "it prints nothing and creates the store" {
 	run -0 kv-set -d s k v
 	assert_output ''
 	[ "$(value_of k)" = v ]
 }
 
+# bats test_tags=quick
 @test "a later value takes the place of an earlier one" {
 	kv-set -d s k first
 	kv-set -d s k second
@@ -23,6 +26,7 @@ value_of() {
 	[ "$(kv-get -d s --count)" -eq 1 ]
 }
 
+# bats test_tags=quick
 @test "a dash takes the exact bytes of standard input" {
 	head -c 300000 /dev/urandom >value
 	kv-set -d s k - <value
@@ -31,6 +35,7 @@ value_of() {
 	[ "$(value_of k | wc -c)" -eq 0 ]
 }
 
+# bats test_tags=quick
 @test "a value may begin with a dash" {
 	kv-set -d s temperature -5
 	[ "$(value_of temperature)" = -5 ]
@@ -38,12 +43,14 @@ value_of() {
 	[ "$(value_of option)" = --ttl ]
 }
 
+# bats test_tags=quick
 @test "options may stand behind the value" {
 	kv-set -d s k v --if-absent
 	run -1 kv-set k w --if-absent -d s
 	[ "$(value_of k)" = v ]
 }
 
+# bats test_tags=quick
 @test "--if-absent stores only a new key" {
 	run -0 kv-set -d s --if-absent k 1
 	run -1 kv-set -d s --if-absent k 2
@@ -51,6 +58,7 @@ value_of() {
 	[ "$(value_of k)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "--if-present stores only a known key" {
 	run -1 kv-set -d s --if-present k 1
 	run -1 kv-get -d s k
@@ -59,6 +67,7 @@ value_of() {
 	[ "$(value_of k)" = 2 ]
 }
 
+# bats test_tags=quick
 @test "--if-version stores only over that version" {
 	first=$(kv-set -d s --print-version k 1)
 	second=$(kv-set -d s --if-version "$first" --print-version k 2)
@@ -68,6 +77,7 @@ value_of() {
 	[ "$(kv-get -d s --print-version k)" -eq "$second" ]
 }
 
+# bats test_tags=quick
 @test "a value with a time to live goes by itself" {
 	kv-set -d s --ttl 0.05 k v
 	kv-set -d s --ttl 1000 long v
@@ -79,12 +89,14 @@ value_of() {
 	assert_output long
 }
 
+# bats test_tags=quick
 @test "a value over the limit exits 65 and stores nothing" {
 	run -65 bash -c 'head -c 67108865 /dev/zero | kv-set -d s k -'
 	assert_output --partial "the limit is 67108864"
 	run ! kv-get -d s k
 }
 
+# bats test_tags=quick
 @test "a key over the limit exits 65" {
 	run -65 kv-set -d s "$(head -c 65537 /dev/zero | tr '\0' k)" v
 }

@@ -1,5 +1,6 @@
 # stat.bats - kv-stat, and the slow log that servers keep for it.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -13,6 +14,7 @@ slow_request() {
 	seq 100000 | sed "s/.*/$1&\tv/" | kv-set --bulk
 }
 
+# bats test_tags=quick
 @test "it reports on a directory without a server" {
 	kv-set -d s a 1
 	run -0 kv-stat -d s
@@ -25,6 +27,7 @@ is_unhealthy() {
 	! kv-stat >report
 }
 
+# bats test_tags=quick
 @test "a value that is too large to index is a problem" {
 	! sanitized || skip 'a sanitizer has its own allocator'
 	start_server --search all --max-memory 32M --max-line 16M
@@ -54,6 +57,7 @@ is_unhealthy() {
 	[ "$(kv-stat --interval 100ms --json | jq -c .operations)" = '[]' ]
 }
 
+# bats test_tags=quick
 @test "a request that waits on purpose is not slow" {
 	start_server
 	redis-cli -p "$port" blpop list 0.1
@@ -79,6 +83,7 @@ is_unhealthy() {
 	run ! grep secret report
 }
 
+# bats test_tags=quick
 @test "it connects once to each node of a list" {
 	sanitized && skip 'a sanitizer does not go with strace'
 	strace -o /dev/null true || skip 'strace cannot trace here'
@@ -125,7 +130,6 @@ counts_data_files() {
 	(($(disk_bytes) == $(cat s/*000* | wc -c)))
 }
 
-# bats test_tags=full
 @test "DISK includes the search index, with and without a server" {
 	numbers 50000 | kv-set -d s --bulk
 	kv-search -d s -t 60 --count value

@@ -1,6 +1,7 @@
 # toolkit.bats - kv-watch, kv-env and kv-queue, and input and output that
 # compose. The suites of the options that they stand for cover the rest.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -13,6 +14,7 @@ serve() {
 	start_server
 }
 
+# bats test_tags=quick
 @test "kv-env layers prefixes, can keep the case, and skips Consul's folders" {
 	printf 'app/\t\napp/db/\t\napp/db/Host\tone\napp/port\t1\ntest/db/Host\ttwo\n' |
 		kv-set --bulk
@@ -23,6 +25,7 @@ serve() {
 	run -65 kv-env -p test/ true
 }
 
+# bats test_tags=quick
 @test "kv-env --watch restarts the command when a value changes" {
 	serve
 	kv-set app:n 1
@@ -36,6 +39,7 @@ serve() {
 	[ "$(xargs <seen)" = '1 2' ]
 }
 
+# bats test_tags=quick
 @test "a dead letter keeps its last status, and can be retried" {
 	serve
 	first=$(kv-queue add job: bad)
@@ -51,6 +55,7 @@ serve() {
 	assert_output '1 bad'
 }
 
+# bats test_tags=quick
 @test "kv-lock --hold keeps the lock after a short command, and does not wait" {
 	serve
 	kv-lock --hold 1h nightly true
@@ -61,6 +66,7 @@ serve() {
 	kv-lock -w 60 brief true
 }
 
+# bats test_tags=quick
 @test "a hold outlasts a killed kv-lock, and a masterless node" {
 	serve
 	run -137 kv-lock --hold 1h killed sh -c \
@@ -75,6 +81,7 @@ serve() {
 	assert_line --partial 'on hold'
 }
 
+# bats test_tags=quick
 @test "a collection among the dead letters does not hold up the others" {
 	serve
 	redis-cli -p "$port" hset dead:1 a 1

@@ -1,6 +1,7 @@
 # cluster.bats - kv-cluster: a cluster is started, survives its leader, is
 # looked at, and told what to do.
 # shellcheck disable=SC2016 # the dollars are those of RESP
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -21,6 +22,7 @@ status_has() {
 	[[ $status == 0 && $output == *"$1"* ]]
 }
 
+# bats test_tags=quick
 @test "a cluster of three takes writes when start returns" {
 	start_local_cluster
 	assert_line --regexp '^NODE +ADDRESS +PID +ROLE'
@@ -75,7 +77,6 @@ status_has() {
 	assert_output v
 }
 
-# bats test_tags=full
 @test "the minority of a partition answers 69, the majority goes on" {
 	kv_setup
 	kv-set k old
@@ -96,7 +97,6 @@ status_has() {
 	assert_output new
 }
 
-# bats test_tags=full
 @test "without a majority writes and reads are refused with 69 in time" {
 	start_local_cluster
 	kv-set k v
@@ -151,7 +151,6 @@ status_has() {
 	[ "$(jq '.nodes | length' <<<"$output")" -eq 3 ]
 }
 
-# bats test_tags=full
 @test "a stale read says how far behind it is" {
 	kv_setup
 	kv-set k old
@@ -171,7 +170,6 @@ status_has() {
 	assert_output --partial '--stale-ok'
 }
 
-# bats test_tags=full
 @test "a damaged node says so, and is filled anew" {
 	start_local_cluster
 	numbers 1000 | kv-set --bulk
@@ -206,7 +204,6 @@ status_has() {
 	refute_output --partial 'damaged'
 }
 
-# bats test_tags=full
 @test "a node that may not write larger files gives way, and goes on when it may" {
 	start_local_cluster
 	kv-set k v
@@ -229,6 +226,7 @@ status_has() {
 	assert_output 6001
 }
 
+# bats test_tags=quick
 @test "KV_ADDR names the cluster where there is none in the directory" {
 	start_local_cluster --nodes 1
 	mkdir elsewhere
@@ -243,7 +241,6 @@ status_has() {
 	run -0 env -C elsewhere kv-cluster status
 }
 
-# bats test_tags=full
 @test "nodes join and leave while the cluster works" {
 	start_local_cluster
 	numbers 2000 | kv-set --bulk
@@ -360,7 +357,6 @@ status_has() {
 	assert_line --partial 'no quorum'
 }
 
-# bats test_tags=full
 @test "a restart that times out says that there is no quorum" {
 	kv_setup
 	kv-cluster down n2 --pause

@@ -1,5 +1,6 @@
 # cluster_run.bats - kv-cluster run: a temporary cluster for one command.
 # shellcheck disable=SC2016,SC2154 # commands expand; the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -28,7 +29,6 @@ in_background() {
 	run ! nothing_is_left
 }
 
-# bats test_tags=full
 @test "every program finds the cluster, in every mode" {
 	for mode in raft masterless solo; do
 		KV_DIR=other KV_ADDR=127.0.0.1:1 KV_TOKEN_FILE=missing \
@@ -48,12 +48,14 @@ in_background() {
 	done
 }
 
+# bats test_tags=quick
 @test "all nodes have joined when the command starts" {
 	run -0 kv-cluster run -n 5 kv-cluster status --json
 	jq -en 'input | .quorum and .up == 5 and .term == 1 and
 		all(.nodes[]; .state == "ok" and .lag == 0)' <<<"$output"
 }
 
+# bats test_tags=quick
 @test "the command has the caller's input, output and exit status" {
 	run -42 kv-cluster run -m solo sh -c 'cat; echo "$0"; exit 42' --port <<<in
 	assert_output $'in\n--port'
@@ -63,6 +65,7 @@ in_background() {
 	nothing_is_left
 }
 
+# bats test_tags=quick
 @test "a closed directory in PATH does not turn 127 into 126" {
 	local closed=$BATS_TEST_TMPDIR/closed open=$BATS_TEST_TMPDIR/open
 	mkdir -m 0 "$closed"
@@ -74,6 +77,7 @@ in_background() {
 	rmdir "$closed"
 }
 
+# bats test_tags=quick
 @test "it dies of the signal that killed the command" {
 	run -0 /usr/bin/python3 -c 'import subprocess
 print(subprocess.call("kv-cluster run -m solo sh -c".split() + ["kill -USR1 $$"]))'
@@ -81,6 +85,7 @@ print(subprocess.call("kv-cluster run -m solo sh -c".split() + ["kill -USR1 $$"]
 	nothing_is_left
 }
 
+# bats test_tags=quick
 @test "a signal goes to the command, whose trap can still use the cluster" {
 	mkfifo ready
 	kv-cluster run -- sh -c 'trap "kv-set k v && exit 9" TERM
@@ -122,7 +127,6 @@ print(subprocess.call("kv-cluster run -m solo sh -c".split() + ["kill -USR1 $$"]
 	nothing_is_left
 }
 
-# bats test_tags=full
 @test "clusters run in parallel and share nothing" {
 	for i in 1 2 3 4 5 6; do
 		kv-cluster run -- sh -ec "kv-set k$i v; kv-get --count" >count$i 3>&- &
@@ -133,6 +137,7 @@ print(subprocess.call("kv-cluster run -m solo sh -c".split() + ["kill -USR1 $$"]
 	nothing_is_left
 }
 
+# bats test_tags=quick
 @test "the command does not run if the cluster does not start" {
 	start_server
 	run -2 kv-cluster run --port "$port" touch ran

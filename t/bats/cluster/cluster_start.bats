@@ -1,6 +1,7 @@
 # cluster_start.bats - kv-cluster start and stop: free ports, concurrent and
 # failed starts, deep directories.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -40,7 +41,6 @@ fake_server() {
 	chmod +x bin/kv-serve
 }
 
-# bats test_tags=full
 @test "--port 0 chooses ports, which the cluster keeps" {
 	run -0 kv-cluster start --port 0
 	addresses=${lines[-1]}
@@ -52,7 +52,6 @@ fake_server() {
 	kv_assert_value k v
 }
 
-# bats test_tags=full
 @test "of two starts on the same ports, one succeeds and one leaves nothing" {
 	read -r port _ <<<"$("$tests/socket" free 3)"
 	for _ in 1 2 3; do
@@ -69,6 +68,7 @@ fake_server() {
 	done
 }
 
+# bats test_tags=quick
 @test "two starts in one directory make one cluster" {
 	[[ $(start_both c c --port 0) =~ ^(0 0|0 2|2 0)$ ]]
 	assert_equal "$(nodes)" 3
@@ -77,7 +77,6 @@ fake_server() {
 	assert_equal "$(nodes)" 3
 }
 
-# bats test_tags=full
 @test "a start whose empty directory another start replaces gives way" {
 	strace -o /dev/null true || skip 'strace cannot trace here'
 	run -2 strace -o /dev/null -P "$PWD/c/secret" -e inject=openat:error=ENOENT \
@@ -85,7 +84,6 @@ fake_server() {
 	assert_output --partial 'another process is creating a cluster'
 }
 
-# bats test_tags=full
 @test "a failed start stops its nodes, and removes only a new cluster" {
 	fake_server '[[ $* != *"--node n2"* ]] || { echo broken >&2; exit 1; }'
 	run -74 bin/kv-cluster start --port 0 -d "$PWD/c"
@@ -107,6 +105,7 @@ fake_server() {
 	KV_DIR=c kv_assert_value k v
 }
 
+# bats test_tags=quick
 @test "a new cluster that does not become ready is removed" {
 	# shellcheck disable=SC2016 # for the fake server
 	fake_server '[[ $* != *"--node n2"* ]] || set -- "$@" --mode masterless'
@@ -116,7 +115,6 @@ fake_server() {
 	assert_equal "$(nodes)" 0
 }
 
-# bats test_tags=full
 @test "a node with a raised election timeout is not the first leader" {
 	# shellcheck disable=SC2016 # for the fake server
 	fake_server 'case "$*" in *"/n1 "* | *" n1 "*) ;; *) set -- "$@" --election-timeout 60000 ;; esac'
@@ -129,6 +127,7 @@ fake_server() {
 	done
 }
 
+# bats test_tags=quick
 @test "stop returns when the processes have exited, even without pid files" {
 	kv-cluster start --port 0
 	pids=$(kv_status '[.nodes[].pid] | join(",")')
@@ -139,6 +138,7 @@ fake_server() {
 	run -1 grep -v ^Z < <(ps -o stat= -p "$pids")
 }
 
+# bats test_tags=quick
 @test "stop fails while a node that it cannot identify keeps running" {
 	kv-cluster start --port 0 -n 2
 	pid=$(cat cluster_data/n1/kv-serve.pid)

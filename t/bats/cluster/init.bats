@@ -1,5 +1,6 @@
 # init.bats - the files of kv-cluster init. examples_admin.bats deploys them.
 # shellcheck disable=SC2154 # helper.bash and bats set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -31,6 +32,7 @@ refused() {
 	checksums | diff before -
 }
 
+# bats test_tags=quick
 @test "certificates name their node and the extra names, also after a renewal" {
 	umask 0
 	init "${nodes[@]}" --san '*.kv.example'
@@ -47,6 +49,7 @@ refused() {
 	run -1 grep -v '^[0-9a-f]\{64\}$' prod/*.token
 }
 
+# bats test_tags=quick
 @test "a second run changes nothing, even without the CA's key or the tokens" {
 	init "${nodes[@]}" --mode masterless --san '*.kv.example' --san proxy
 	rm prod/ca.key prod/app.token
@@ -58,6 +61,7 @@ refused() {
 	refused 74 ca.key --renew
 }
 
+# bats test_tags=quick
 @test "adding and moving nodes keeps the keys and the other certificates" {
 	init "${nodes[@]}"
 	{ credentials; sha256sum prod/ca.pem prod/n2/server.pem; } >kept
@@ -119,6 +123,7 @@ refused() {
 	refused 65 'not a regular file'
 }
 
+# bats test_tags=quick
 @test "a run that fails reports the folders that it has changed" {
 	init "${nodes[@]}"
 	echo damaged >prod/n2/server.key
@@ -159,7 +164,6 @@ refused() {
 	[ "$(sort -u prod/*/secret)" = "$(<prod/secret)" ]
 }
 
-# bats test_tags=full
 @test "a run that is killed at any file is completed by the next" {
 	strace -o /dev/null true || skip 'strace cannot run'
 	for ((n = 1; ; n++)); do

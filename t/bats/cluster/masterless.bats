@@ -1,5 +1,6 @@
 # masterless.bats - a cluster without a leader, as its users see it: any node
 # takes any request, a majority decides, and nobody waits for an election.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -67,7 +68,6 @@ has_copy() {
 	assert_output $'n1 stopped\nn2 stopped\nn3 stopped'
 }
 
-# bats test_tags=full
 @test "a node that missed many keys is repaired to the last one" {
 	kv_setup --mode masterless
 	kv-set old 1
@@ -86,7 +86,6 @@ has_copy() {
 	run -1 --separate-stderr kv-get -a "$(kv_address n2)" --stale-ok old
 }
 
-# bats test_tags=full
 @test "what was deleted is forgotten once all nodes know, and stays deleted" {
 	kv_setup --mode masterless
 	numbers 100 | kv-set --bulk
@@ -99,7 +98,6 @@ has_copy() {
 	assert_output 0
 }
 
-# bats test_tags=full
 @test "any node takes any request, in both protocols" {
 	start_local_cluster --mode masterless
 	for node in n1 n2 n3; do
@@ -122,6 +120,7 @@ has_copy() {
 	assert_output 2
 }
 
+# bats test_tags=quick
 @test "requests about one key keep their order on a connection" {
 	start_local_cluster --mode masterless
 	run -0 nc -N 127.0.0.1 "$port" <<-'END'
@@ -140,6 +139,7 @@ has_copy() {
 	refute_line --index 6 --partial '"key":"k"'
 }
 
+# bats test_tags=quick
 @test "SCAN goes through all pages, also from node to node" {
 	start_local_cluster --mode masterless
 	numbers 25 | kv-set --bulk
@@ -233,7 +233,6 @@ has_copy() {
 		'the first 0 records were stored: run the command again to store the rest'
 }
 
-# bats test_tags=full
 @test "a node whose list of members is damaged is filled anew" {
 	start_local_cluster --mode masterless
 	kv-set k 1
@@ -264,7 +263,6 @@ has_copy() {
 	assert_output new
 }
 
-# bats test_tags=full
 @test "a write without an answer is unknown, and not repeated elsewhere" {
 	# The account of a client that has left cannot be learnt.
 	start_local_cluster --mode masterless --option --allow-local
@@ -286,7 +284,6 @@ has_copy() {
 	done
 }
 
-# bats test_tags=full
 @test "nodes are added, removed and repaired" {
 	start_local_cluster --mode masterless
 	numbers 1000 | kv-set --bulk
@@ -304,7 +301,6 @@ has_copy() {
 	assert_output 'value 1000'
 }
 
-# bats test_tags=full
 @test "a node whose disk has damaged its store is filled anew" {
 	start_local_cluster --mode masterless
 	numbers 1000 | kv-set --bulk
@@ -324,7 +320,6 @@ has_copy() {
 	assert_output 'value 1000'
 }
 
-# bats test_tags=full
 @test "a copy of a node is not the node, until it is told to be" {
 	start_local_cluster --mode masterless
 	kv-set k v
@@ -340,7 +335,6 @@ has_copy() {
 	repaired 1
 }
 
-# bats test_tags=full
 @test "a cluster that has lost its majority begins anew with what is left" {
 	start_local_cluster --mode masterless
 	numbers 100 | kv-set --bulk
@@ -357,7 +351,6 @@ has_copy() {
 	repaired 101
 }
 
-# bats test_tags=full
 @test "nodes with data of their own are repaired after a new beginning" {
 	start_local_cluster --mode masterless
 	assert_line "export KV_ADDR=$KV_ADDR"
@@ -375,7 +368,6 @@ has_copy() {
 	repaired 101
 }
 
-# bats test_tags=full
 @test "a stopped cluster goes on at another address" {
 	start_local_cluster --mode masterless
 	kv-set k v
@@ -391,7 +383,6 @@ has_copy() {
 	[ "$(kv-get -a "127.0.0.1:$((port + 6))" k)" = v ]
 }
 
-# bats test_tags=full
 @test "a process whose directory was emptied is named, and how to end it" {
 	start_local_cluster --mode masterless
 	pid=$(cat cluster_data/n2/kv-serve.pid)
@@ -405,6 +396,7 @@ has_copy() {
 	assert_line --partial "stop it with 'kill $pid'"
 }
 
+# bats test_tags=quick
 @test "a directory keeps to the mode that it was made with" {
 	start_local_cluster --mode masterless
 	kv-cluster stop
@@ -421,7 +413,6 @@ has_copy() {
 	assert_output --partial 'is a solo store'
 }
 
-# bats test_tags=full
 @test "a node with newer writes is repaired only with an empty directory" {
 	start_local_cluster --mode masterless
 	kv-set a old
@@ -465,7 +456,6 @@ has_copy() {
 	assert_output --partial 'in members/: '
 }
 
-# bats test_tags=full
 @test "a value that no node has whole keeps no other out of a scan" {
 	start_local_cluster --mode masterless
 	printf 'a\t1\nk\tprecious\nz\t2\n' | kv-set --bulk
@@ -490,7 +480,6 @@ has_copy() {
 	kv-cluster repair n1
 }
 
-# bats test_tags=full
 @test "a large batch with a lost value does not hold up the nodes that have it" {
 	start_local_cluster --mode masterless
 	kv-cluster down n3

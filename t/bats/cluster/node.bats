@@ -2,6 +2,7 @@
 # Nodes that form a cluster: electing, forwarding, failing over, and what they
 # refuse.
 # shellcheck disable=SC2016 # RESP has lengths that begin with a dollar
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -9,6 +10,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
+# bats test_tags=quick
 @test "three nodes choose a leader, and any of them takes writes and reads" {
 	start_cluster 3
 	for name in n1 n2 n3; do
@@ -22,6 +24,7 @@ setup() {
 	done
 }
 
+# bats test_tags=quick
 @test "a request keeps its id, and an error its code, on the way to the leader" {
 	start_cluster 3
 	for name in n1 n2 n3; do
@@ -34,7 +37,6 @@ setup() {
 	done
 }
 
-# bats test_tags=full
 @test "replies come in the order of the requests, wherever they are made" {
 	start_cluster 3 --election-timeout 2000
 	for name in n1 n2 n3; do
@@ -84,7 +86,6 @@ setup() {
 	assert_output --partial '"value":"it"'
 }
 
-# bats test_tags=full
 @test "killed again and again, the cluster keeps every write that it confirmed" {
 	start_cluster 3
 	acknowledged=0
@@ -112,7 +113,6 @@ setup() {
 	done <confirmed
 }
 
-# bats test_tags=full
 @test "a minority says that it cannot answer, in both protocols" {
 	start_cluster 3
 	kill_node n2
@@ -152,7 +152,6 @@ setup() {
 	done
 }
 
-# bats test_tags=full
 @test "a cursor that one node gave out is good at all others" {
 	start_cluster 3 --election-timeout 2000
 	for i in $(seq -w 30); do
@@ -174,7 +173,6 @@ setup() {
 	assert_equal "$(echo "$found" | tr ' ' '\n' | grep -c .)" 30
 }
 
-# bats test_tags=full
 @test "ROLE, INFO and HELLO say who leads; READONLY answers from here" {
 	start_cluster 3 --election-timeout 2000
 	lead=$(leader_of n1)
@@ -201,7 +199,6 @@ setup() {
 	assert_output "$(printf '%s\r\n' +OK '$1' 1 +OK '$1' 1)"
 }
 
-# bats test_tags=full
 @test "a leader that is cut off gives way; healed, it follows" {
 	start_cluster 3 --allow-faults
 	first=$(leader_of n1)
@@ -241,7 +238,6 @@ setup() {
 	assert_output --partial 'not a cluster node'
 }
 
-# bats test_tags=full
 @test "a leader that is told to stop answers what it has taken" {
 	# It must not lose the others only because the machine is busy.
 	start_cluster 3 --election-timeout 2000

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # What keeps a node from starting, and what nodes refuse to each other.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -7,6 +8,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
+# bats test_tags=quick
 @test "wrong options of a node are told apart" {
 	make_secret secret
 	run -2 kv-serve -d a --mode raft --members n1=127.0.0.1:7001
@@ -39,6 +41,7 @@ setup() {
 	[ ! -e a ] || fail "a directory was made"
 }
 
+# bats test_tags=quick
 @test "the members may stand in a file, with comments" {
 	plan_cluster 1
 	printf '# ours\n\n  n1=127.0.0.1:%s # the only one\n' "${ports[n1]}" >list
@@ -51,6 +54,7 @@ setup() {
 	assert_output --partial nowhere
 }
 
+# bats test_tags=quick
 @test "a node needs a secret that nobody else can read" {
 	plan_cluster 1
 	run -2 kv-serve -d n1 --node n1 --members "$members"
@@ -67,6 +71,7 @@ setup() {
 	spawn_node n1 --members "$members" || fail "$(cat n1.log)"
 }
 
+# bats test_tags=quick
 @test "an even number of nodes is worth a warning" {
 	plan_cluster 2
 	start_node n1
@@ -74,6 +79,7 @@ setup() {
 	assert_output --partial 'warning: a cluster of 2 nodes'
 }
 
+# bats test_tags=quick
 @test "a port in use is told, with the port" {
 	plan_cluster 1
 	start_node n1
@@ -130,7 +136,6 @@ setup() {
 	await_log n2 "expected node 'n3' at this address but reached 'n1'"
 }
 
-# bats test_tags=full
 @test "garbage and half frames on the port of nodes harm nobody" {
 	start_cluster 1
 	address=127.0.0.1:${ports[n1]}
@@ -154,7 +159,6 @@ setup() {
 	kill -0 "${pids[n1]}"
 }
 
-# bats test_tags=full
 @test "a greeting that is never finished ends after a while" {
 	start_cluster 1
 	address=127.0.0.1:${ports[n1]}
@@ -175,7 +179,6 @@ setup() {
 	await_log n1 'this server is not a cluster node'
 }
 
-# bats test_tags=full
 @test "another cluster's nodes do not join this one, nor disturb it" {
 	start_cluster 1
 	term=$(node_info n1 term)

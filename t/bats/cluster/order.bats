@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # order.bats - a connection's pipelined requests take effect in the order sent.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -16,7 +17,6 @@ nodes() {
 	done
 }
 
-# bats test_tags=full
 @test "a write that a stalled leader refuses is not overtaken" {
 	start_cluster 3 --search none
 	leader=$(leader_of n1)
@@ -31,13 +31,13 @@ nodes() {
 	run -0 "$tests/ordered" stress "${KV_ORDER_SEED:-1}" "${all[@]}"
 }
 
-# bats test_tags=full
 @test "so they do for each key of a masterless cluster" {
 	start_cluster 3 --search none --mode masterless
 	mapfile -t all < <(nodes n1 n2 n3)
 	run -0 "$tests/ordered" stress "${KV_ORDER_SEED:-1}" "${all[@]}"
 }
 
+# bats test_tags=quick
 @test "so they do on a server with two event loops" {
 	start_server --search none --threads 2
 	run -0 "$tests/ordered" stress "${KV_ORDER_SEED:-1}" "$server:$port"
@@ -72,7 +72,6 @@ use_lock() {
 	exec 7>&-
 }
 
-# bats test_tags=full
 @test "requests wait for an earlier one that waits for a lock" {
 	start_server --search none --threads 2
 	use_lock "$port"
@@ -82,6 +81,7 @@ use_lock() {
 	done
 }
 
+# bats test_tags=quick
 @test "a pipelined unlock ends that wait" {
 	start_server --search none
 	run -0 json "$port" '{"op":"lock","key":"l","value":"other","ttl":600}'

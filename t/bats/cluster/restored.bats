@@ -145,7 +145,6 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	run -0 kv-cluster repair "$node"
 }
 
-# bats test_tags=quick
 @test "a damaged copy in kv.raft is restored from the other, and the log says so" {
 	start_local_cluster
 	node=$(kv_follower)
@@ -251,7 +250,6 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	assert_equal "$(kv-get -a "$(kv_address "$b")" big5 | wc -c)" 600000
 }
 
-# bats test_tags=quick
 @test "a clock that differs from the leader's is told" {
 	cat >clock.c <<-'END'
 		#include <sys/syscall.h>

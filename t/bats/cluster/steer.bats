@@ -79,7 +79,6 @@ finish_repair() {
 	assert_output 'n1 up'
 }
 
-# bats test_tags=quick
 @test "a node that cannot start leaves nothing behind" {
 	start_local_cluster
 	run -2 kv-cluster add "n4=127.0.0.1:$port"
@@ -138,7 +137,6 @@ finish_repair() {
 	assert_output 'n5 added'
 }
 
-# bats test_tags=quick
 @test "an order that needs a node which is down says so" {
 	kv_setup
 	node=$(kv_follower)
@@ -266,7 +264,6 @@ id_of() {
 	kv-cluster up "$lead"
 }
 
-# bats test_tags=quick
 @test "a node that was killed a moment ago is started again" {
 	start_local_cluster
 	# The signal waits, and ends it as soon as it is told to go on.

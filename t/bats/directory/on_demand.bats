@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # The server that kv-lock, kv-queue and kv-watch start on a plain directory.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -12,6 +13,7 @@ setup() {
 
 await_exit() { flock -w 60 s true; }
 
+# bats test_tags=quick
 @test "a lock needs no server or environment, and leaves no process or log" {
 	run -7 env -i "$(command -v kv-lock)" -d s a /bin/sh -c 'exit 7'
 	assert_output ''
@@ -21,6 +23,7 @@ await_exit() { flock -w 60 s true; }
 	kv-serve --check -d s
 }
 
+# bats test_tags=quick
 @test "the server keeps none of its client's files" {
 	hold true >mine 2>&1 8>mine
 	run -0 ls -l "/proc/$(owner)/fd"
@@ -30,6 +33,7 @@ await_exit() { flock -w 60 s true; }
 	ended 0 "$holder"
 }
 
+# bats test_tags=quick
 @test "a queue works in a directory whose path is too long for a socket" {
 	dir=$(printf '%0200d' 0)
 	kv-queue add -d "$dir" job: one
@@ -37,6 +41,7 @@ await_exit() { flock -w 60 s true; }
 	assert_output one
 }
 
+# bats test_tags=quick
 @test "commands that only read create no directory" {
 	run -69 kv-lock -t 0.1 -d typo --list
 	run -69 kv-queue list -t 0.1 -d typo job:
@@ -44,6 +49,7 @@ await_exit() { flock -w 60 s true; }
 	[ ! -e typo ]
 }
 
+# bats test_tags=quick
 @test "a directory of a node, a front end or other files is not served" {
 	for file in kv.raft kv.rados secret notes.txt; do
 		mkdir "with-$file"
@@ -54,6 +60,7 @@ await_exit() { flock -w 60 s true; }
 	assert_output --partial 'contains other files'
 }
 
+# bats test_tags=quick
 @test "a holder keeps its lock and writes fenced when the server is killed" {
 	hold 'kv-set --fenced x 1' --ttl 600
 	kill -KILL "$(owner)"
@@ -66,7 +73,6 @@ await_exit() { flock -w 60 s true; }
 	kv-lock -d s -n a kv-get x
 }
 
-# bats test_tags=full
 @test "the lease of a dead holder ends although no client stays" {
 	hold true --ttl 2
 	kv-lock -d s --list
@@ -97,6 +103,7 @@ await_exit() { flock -w 60 s true; }
 	grep -q y changes
 }
 
+# bats test_tags=quick
 @test "a client that began with an explicit server starts no other" {
 	start_server
 	kv-watch -d s -t 1 >changes 3>&- &
@@ -130,7 +137,6 @@ await_exit() { flock -w 60 s true; }
 	ended 0 $writer "$holder"
 }
 
-# bats test_tags=full
 @test "fifty commands never overlap, although the server is killed" {
 	for i in {1..50}; do
 		kv-lock -d s -t 60 a sh -c 'mkdir inside || exit
@@ -142,7 +148,6 @@ await_exit() { flock -w 60 s true; }
 	assert_equal "$(wc -l <ran)" 50
 }
 
-# bats test_tags=full
 @test "a search index with other options is left alone until a search" {
 	start_server --search a:
 	seq 60000 | sed 's/.*/a:&\tthe dog ran far away from house &/' | kv-set --bulk
@@ -156,7 +161,6 @@ await_exit() { flock -w 60 s true; }
 	assert_output a:4711
 }
 
-# bats test_tags=full
 @test "a hold or delay that ended while no server ran refuses nobody" {
 	kv-lock -d s --hold 1 a true
 	kv-serve --stop -d s
@@ -213,7 +217,6 @@ end_takeover() {
 	ended 0 $explicit
 }
 
-# bats test_tags=full
 @test "a takeover waits for a request that has begun to arrive" {
 	hold true --ttl 600
 	mkfifo rest
@@ -233,7 +236,6 @@ assert s.recv(9) == b"+OK\r\n"' 3>&- &
 	kv-get -d s x
 }
 
-# bats test_tags=full
 @test "a takeover waits for a dump through the socket" {
 	seq -f $'%0200g\tvalue' 30000 | kv-set -d s --bulk
 	hold true --ttl 600

@@ -2,6 +2,7 @@
 # A program that only reads a plain directory has a snapshot, whether or not an
 # on-demand server runs. It uses nothing newer, and stops no writer.
 # shellcheck disable=SC2016,SC2154 # for the shells that it starts; the helper
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -25,7 +26,6 @@ orders() {
 
 # ---- nothing newer than the snapshot ----
 
-# bats test_tags=full
 @test "a backup does not claim the seconds in which it ran" {
 	pause_at archive/000000000001.base.tmp kv-backup archive
 	write_during_pause
@@ -34,7 +34,6 @@ orders() {
 	kv-backup --dump --at "@$written" archive | grep '"value":"green"'
 }
 
-# bats test_tags=full
 @test "nor does a base from a follower that is cut off after the barrier" {
 	kv-cluster start -d c --port 0 3>&-
 	kv-set -d c -t 60 colour blue
@@ -50,7 +49,6 @@ orders() {
 	kv-backup --dump --at "@$written" archive | grep '"value":"green"'
 }
 
-# bats test_tags=full
 @test "a search ignores an index that a later one has saved" {
 	orders 30000 open | kv-set --bulk --chunk 20000
 	pause_at kv.search kv-search --count york
@@ -60,7 +58,6 @@ orders() {
 	assert_equal "$(cat paused)" 30000
 }
 
-# bats test_tags=full
 @test "a key that was renewed does not expire in an older snapshot" {
 	kv-set --ttl 15 session york
 	expired=$((EPOCHSECONDS + 15))
@@ -71,6 +68,7 @@ orders() {
 	assert_equal "$(cat paused)" session
 }
 
+# bats test_tags=quick
 @test "kv-stat and --check count no expired key" {
 	kv-set --ttl 0.001 gone x
 	eventually sh -c '! kv-get gone'
@@ -80,6 +78,7 @@ orders() {
 
 # ---- beside an on-demand server ----
 
+# bats test_tags=quick
 @test "readers do not wait for an on-demand server" {
 	hold true
 	servers+=("$(owner)")
@@ -94,7 +93,6 @@ orders() {
 	release
 }
 
-# bats test_tags=full
 @test "kv-stat counts a reader's search index beside an on-demand server" {
 	orders 30000 new | kv-set --bulk
 	hold true
@@ -104,7 +102,6 @@ orders() {
 	release
 }
 
-# bats test_tags=full
 @test "a reader that lacks memory asks the on-demand server" {
 	prlimit --data=12000000 kv-get colour || skip 'a sanitizer needs more memory'
 	seq -f 'key:%.0f	v' 900000 | kv-set --bulk --chunk 100000
@@ -131,7 +128,6 @@ check_without() {
 	assert_output --partial 'is missing the file'
 }
 
-# bats test_tags=full
 @test "--check finds a missing segment beside any server" {
 	for i in 1 2 3; do head -c 900000 /dev/urandom | kv-set "report$i" -; done
 	segments=(s/*.log)
@@ -144,6 +140,7 @@ check_without() {
 	check_without "${segments[0]}"
 }
 
+# bats test_tags=quick
 @test "damage beside a server is named by --check, and a reader asks the server" {
 	hold true
 	flip s/0000000000000001.log 20
@@ -160,7 +157,6 @@ check_without() {
 	kill -CONT "$server"
 }
 
-# bats test_tags=full
 @test "a backup under a lock leaves no gap, whoever writes next" {
 	head -c 200000 /dev/urandom >report
 	for writer in env 'kv-lock a'; do
@@ -181,6 +177,7 @@ on_view() {
 	unshare -m sh -c 'mount --bind -o ro s view && KV_DIR=view exec "$@"' sh "$@"
 }
 
+# bats test_tags=quick
 @test "a reader on a read-only mount has an on-demand server keep its history" {
 	unshare -m true 2>/dev/null || skip 'needs root, to mount'
 	mkdir view
@@ -207,7 +204,6 @@ on_view() {
 	[ ! -e s/kv.sock ]
 }
 
-# bats test_tags=full
 @test "it gets all data although that server does not answer" {
 	unshare -m true 2>/dev/null || skip 'needs root, to mount'
 	mkdir view
@@ -292,7 +288,6 @@ on_view() {
 	run -1 kv-get old:1
 }
 
-# bats test_tags=full
 @test "writers go on beside --check" {
 	pause_at kv.mark kv-serve --check
 	kv-set colour green
@@ -300,7 +295,6 @@ on_view() {
 	grep -x sound paused
 }
 
-# bats test_tags=full
 @test "writers go on beside a reader that first found the directory locked" {
 	pause -e inject=flock:error=EAGAIN:when=2 \
 		-e inject=getdents64:signal=STOP:when=1 kv-get colour

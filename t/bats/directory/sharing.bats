@@ -2,6 +2,7 @@
 # Several programs on one plain directory. t/unit/store/sharing_test.c has the
 # races between a reader and a writer.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -15,6 +16,7 @@ setup() {
 
 # ---- readers and writers ----
 
+# bats test_tags=quick
 @test "every reader works while a writer has the store open" {
 	begin_import
 	run -75 kv-set -t 0.1 other 1
@@ -34,7 +36,6 @@ setup() {
 	assert_equal "$(dump -d restored)" "$(dump)"
 }
 
-# bats test_tags=full
 @test "a writing libkv handle keeps writers out, and their error says what to do" {
 	cat >holder.c <<-'EOT'
 		#include <kv.h>
@@ -58,11 +59,13 @@ setup() {
 	assert_line --index 1 --regexp "process ${lines[0]}, .*libkv handle.*kv-serve"
 }
 
+# bats test_tags=quick
 @test "flock on the directory keeps readers out" {
 	run -75 flock s kv-get -t 0.1 colour
 	assert_output --partial 'find it with lslocks'
 }
 
+# bats test_tags=quick
 @test "a reader refuses hard links to a store that is being written" {
 	begin_import
 	cp -al s copy
@@ -123,7 +126,6 @@ setup() {
 	ended 0 $!
 }
 
-# bats test_tags=full
 @test "kv-lock waits for an import as long as it would for the lock" {
 	begin_import
 	kv-lock -t 2 a touch ran 3>&- &
@@ -213,7 +215,6 @@ is_free_for_one_server() {
 	eventually is_free_for_one_server
 }
 
-# bats test_tags=full
 @test "a holder without a flag keeps its lock for as long as it renews it" {
 	kv-set --ttl 8 timer 1
 	while kv-get timer; do
@@ -222,7 +223,6 @@ is_free_for_one_server() {
 	done
 }
 
-# bats test_tags=full
 @test "a holder keeps its lock while an import keeps the next server out" {
 	kv-set --ttl 8 timer 1
 	hold true --ttl 5
@@ -356,7 +356,6 @@ lose_next_reply() {
 	release
 }
 
-# bats test_tags=full
 @test "a write that is too large for the server goes to the directory" {
 	hold true
 	for i in {1..9}; do
@@ -445,6 +444,7 @@ clean_up() {
 	assert_equal "$(kv-lock a -c 'cd / && kv-get colour')" blue
 }
 
+# bats test_tags=quick
 @test "the first errors say how to name a store and how to create it" {
 	run -69 kv-get -d new colour
 	assert_output --partial "create it with a write, such as 'kv-set"

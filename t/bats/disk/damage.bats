@@ -1,5 +1,6 @@
 # damage.bats - files that are not as they were written: it is told where, and
 # nothing is skipped in silence.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -22,6 +23,7 @@ three_records() {
 	kv-set -d s third 'the third value'
 }
 
+# bats test_tags=quick
 @test "a sound store is said to be sound, with counts" {
 	three_records
 	kv-set -d s third 'another value'
@@ -30,6 +32,7 @@ three_records() {
 	assert_line sound
 }
 
+# bats test_tags=quick
 @test "a flipped bit in a value is found: 65, with file and offset" {
 	three_records
 	segment=$(segment_with 'second value')
@@ -44,6 +47,7 @@ three_records() {
 	[ $((at - offset)) -lt 100 ]
 }
 
+# bats test_tags=quick
 @test "every damaged value is named, by --check and in the log of a server" {
 	three_records
 	kv-set -d s last 1
@@ -97,6 +101,7 @@ three_records() {
 	run -65 kv-serve --salvage -d s --to new
 }
 
+# bats test_tags=quick
 @test "the segment of another store is not served, nor made one of this" {
 	kv-set -d s key ours
 	kv-set -d t key else
@@ -192,7 +197,6 @@ three_records() {
 	run -0 kv-serve --check -d s
 }
 
-# bats test_tags=full
 @test "a flipped bit anywhere in the records is found" {
 	three_records
 	segment=$(segment_with 'second value')

@@ -1,6 +1,7 @@
 # damage_system.bats - a damaged system key or job disables nothing else, and
 # each has a way out that keeps its guarantee.
 # shellcheck disable=SC2154 # the helper sets variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -42,7 +43,6 @@ work() {
 	kv-queue work "$@" q: printenv KV_KEY
 }
 
-# bats test_tags=full
 @test "either copy of the token floor replaces the other, however high it is" {
 	start_server
 	raise_floor 5000000000000000
@@ -57,6 +57,7 @@ work() {
 	done
 }
 
+# bats test_tags=quick
 @test "loading a dump replaces a token floor that is lost, and tokens rise" {
 	kv-set -d other a 1
 	kv-get -d other --dump >dump
@@ -75,6 +76,7 @@ work() {
 	done
 }
 
+# bats test_tags=quick
 @test "a damaged lock ends with its lease" {
 	start_server
 	last=$(token)
@@ -83,6 +85,7 @@ work() {
 	[ "$(token)" -gt $((last + 1)) ]
 }
 
+# bats test_tags=quick
 @test "only its holder releases a damaged lock whose lease is known" {
 	start_server
 	assert_equal "$(request lock name first ',"ttl":600')" ok
@@ -109,7 +112,6 @@ work() {
 	[ "$(token)" -gt $((last + 1)) ]
 }
 
-# bats test_tags=full
 @test "a worker runs the other jobs, and then names the damaged ones" {
 	start_server
 	seq -f 'q:%03g' 300 | sed 's/$/\tpayload/' | kv-set --bulk
@@ -125,7 +127,6 @@ work() {
 	assert_equal "$(work)" q:001
 }
 
-# bats test_tags=full
 @test "a queue with a cursor reports its damaged jobs too" {
 	start_server
 	seq -f 'q:%02g' 12 | sed 's/$/\tpayload/' | kv-set --bulk
@@ -137,7 +138,6 @@ work() {
 	assert_output q:05
 }
 
-# bats test_tags=full
 @test "a cluster repairs a job in its turn, and skips one that no node has" {
 	start_cluster 3 --scrub-rate 0
 	export KV_ADDR=127.0.0.1:${ports[n1]}

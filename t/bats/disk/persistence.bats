@@ -1,10 +1,12 @@
 # persistence.bats - what was acknowledged outlives the server, however it ends.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
+# bats test_tags=quick
 @test "a value outlives a restart" {
 	start_server
 	kv-set colour blue
@@ -13,6 +15,7 @@ setup() {
 	[ "$(kv-get colour)" = blue ]
 }
 
+# bats test_tags=quick
 @test "a value outlives SIGKILL" {
 	start_server
 	kv-set colour blue
@@ -20,6 +23,7 @@ setup() {
 	[ "$(kv-get colour)" = blue ]
 }
 
+# bats test_tags=quick
 @test "an overwritten value stays overwritten, a deleted key deleted" {
 	start_server
 	kv-set colour blue
@@ -31,6 +35,7 @@ setup() {
 	run -1 kv-get shape
 }
 
+# bats test_tags=quick
 @test "each of many writes outlives a SIGKILL right after it" {
 	for i in 1 2 3 4 5 6 7 8 9 10; do
 		start_server
@@ -54,7 +59,6 @@ count_up() {
 	echo $i >"$1.acked"
 }
 
-# bats test_tags=full
 @test "writers that are cut off find at least what was acknowledged" {
 	for round in 1 2 3 4 5; do
 		start_server
@@ -125,7 +129,6 @@ count_up() {
 	[ "$(wc -l <first)" -eq $((2000 - 1111)) ]
 }
 
-# bats test_tags=full
 @test "writes with failing syncs are as durable as others" {
 	start_server --debug-seed 1 --debug-rate 50
 	for i in $(seq 1 40); do
@@ -191,7 +194,6 @@ failing_disk() {
 	assert_output --regexp '^(blue|green|red)$'
 }
 
-# bats test_tags=full
 @test "without a server an expired key stays gone when the clock steps back" {
 	need_faketime
 	kv-set -d clock --ttl 3600 session secret
@@ -251,7 +253,6 @@ churn() {
 	run -1 grep -q admin copy/*.log
 }
 
-# bats test_tags=full
 @test "a copy over an older one is salvaged whichever segment header is damaged" {
 	kv-set -d source precious 1
 	churn source 2
@@ -284,7 +285,6 @@ churn() {
 	assert_equal "$(kv-get -d salvaged precious)" 1
 }
 
-# bats test_tags=full
 @test "two copies are also refused if the clock once was far ahead" {
 	need_faketime
 	with_clock +2d kv-set -d early x 1
@@ -310,7 +310,6 @@ churn() {
 	assert_equal "$(kv-get -d salvaged precious)" 1
 }
 
-# bats test_tags=full
 @test "an interrupted copy over an older one loses nothing, whichever file is absent" {
 	kv-set -d source precious 1
 	churn source 2
@@ -327,7 +326,6 @@ churn() {
 	done
 }
 
-# bats test_tags=full
 @test "the rsync command of kv(7) copies a write that changes no size or time" {
 	command -v rsync || skip 'needs rsync'
 	recipe=$(sed -n 's/^\.Dl \(.*rsync .*\)/\1/p' "$source_dir/man/kv.7")

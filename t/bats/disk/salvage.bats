@@ -1,4 +1,5 @@
 # salvage.bats - kv-serve --salvage: what is sound in a damaged store.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -13,6 +14,7 @@ damaged_store() {
 	sed -i 's/the second/thX second/' s/*.log
 }
 
+# bats test_tags=quick
 @test "salvage copies what is not damaged" {
 	damaged_store
 	run -65 kv-get -d s two
@@ -27,6 +29,7 @@ damaged_store() {
 	run -0 kv-serve --check -d new
 }
 
+# bats test_tags=quick
 @test "a truncated segment is a loss, unless only its unused end is gone" {
 	kv-set -d s one 'the first value'
 	kv-set -d s two "the second value$(printf '%5000s' '')"
@@ -42,7 +45,6 @@ damaged_store() {
 	done
 }
 
-# bats test_tags=full
 @test "a key that was reported as expired is not salvaged" {
 	need_faketime
 	kv-set -d s --ttl 1000 x secret
@@ -52,6 +54,7 @@ damaged_store() {
 	run -1 kv-get -d new x
 }
 
+# bats test_tags=quick
 @test "a key whose newest value is damaged keeps an older one, and says so" {
 	kv-set -d s price 100
 	kv-set -d s price 250
@@ -66,6 +69,7 @@ damaged_store() {
 	[ "$(kv-get -d new price)" = 100 ]
 }
 
+# bats test_tags=quick
 @test "a lost deletion that cannot be named is told of once" {
 	kv-set -d s gone 1
 	kv-set -d s also 1
@@ -136,7 +140,6 @@ damaged_store() {
 	assert_output --partial ' keys, 40 bytes'
 }
 
-# bats test_tags=full
 @test "an older copy over a store is refused, and can be salvaged" {
 	kv-set -d mixed version 1
 	for n in {1..8}; do

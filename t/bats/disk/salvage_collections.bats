@@ -1,6 +1,7 @@
 # salvage_collections.bats - collections are consistent after --salvage, even if
 # it cannot tell which of their writes were lost.
 # shellcheck disable=SC2154 # the helper sets variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -41,6 +42,7 @@ erase_record() {
 		conv=notrunc status=none
 }
 
+# bats test_tags=quick
 @test "a damaged element costs no other, and the report names its collection" {
 	start_server
 	add 1 100 | write first
@@ -59,6 +61,7 @@ erase_record() {
 	has 'XLEN stream' 'XRANGE stream - +' 110
 }
 
+# bats test_tags=quick
 @test "a collection whose only head is unidentifiable is named" {
 	start_server
 	seq -f 'HSET headless %g v' 100 | write first
@@ -70,7 +73,6 @@ erase_record() {
 	assert_output --partial 'lost 1 keys'
 }
 
-# bats test_tags=full
 @test "a chunked string is never a mixture of old and new parts" {
 	start_server
 	redis SETRANGE string 17000 end
@@ -96,7 +98,6 @@ erase_record() {
 	done <offsets
 }
 
-# bats test_tags=full
 @test "a write that is lost whole costs its chunked string, and no other" {
 	local key long
 
@@ -116,6 +117,7 @@ erase_record() {
 	assert_output $'last\nother'
 }
 
+# bats test_tags=quick
 @test "a chunked string survives the loss of its owner record" {
 	start_server
 	redis SETRANGE string 17000 end
@@ -140,7 +142,6 @@ erase_record() {
 	assert_equal "$(redis EXISTS hash)" 0
 }
 
-# bats test_tags=full
 @test "counts, orders and ends match the elements that remain" {
 	start_server
 	add 1 100 | write first

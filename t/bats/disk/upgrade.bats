@@ -1,6 +1,8 @@
 #!/usr/bin/env bats
 # What each release stored opens whole. The fixtures are in t/releases.
 # shellcheck disable=SC2154 # helper.bash and bats set variables
+# bats file_tags=full
+# cpu_budget=4
 
 format1=ae979d9
 format2=9ea31c7
@@ -93,7 +95,6 @@ declare_moved() {
 	done
 }
 
-# bats test_tags=full
 @test "format 1 is read, searched, dumped and checked without a change to it" {
 	unpack $format1
 	before=$(files solo && files primary)
@@ -107,6 +108,7 @@ declare_moved() {
 	assert_equal "$(files solo && files primary)" "$before"
 }
 
+# bats test_tags=quick
 @test "a write without a server upgrades format 1" {
 	unpack $format1
 	takes_writes solo
@@ -115,7 +117,6 @@ declare_moved() {
 	kv-serve --check -d solo
 }
 
-# bats test_tags=full
 @test "a server upgrades format 1, and logs it" {
 	unpack $format1
 	serve_solo
@@ -132,7 +133,6 @@ declare_moved() {
 	assert_output --regexp $'^[0-9]+\tset\ttwice\t3$'
 }
 
-# bats test_tags=full
 @test "an upgraded store detects a missing segment, and one from before the upgrade" {
 	unpack $format1
 	cp -a solo old
@@ -147,7 +147,6 @@ declare_moved() {
 	is_whole solo
 }
 
-# bats test_tags=full
 @test "format 1 is salvaged, also without segment headers" {
 	unpack $format1
 	run -0 kv-serve --salvage -d solo --to saved
@@ -175,7 +174,6 @@ declare_moved() {
 	assert_equal "$(head -n 1 primary/n1/kv.format)" 'kv-store 1'
 }
 
-# bats test_tags=full
 @test "a killed Raft cluster of format 1 starts with all its data and votes" {
 	unpack $format1
 	serve_cluster primary
@@ -194,7 +192,6 @@ declare_moved() {
 	run -2 kv-cluster up -d primary n1
 }
 
-# bats test_tags=full
 @test "a store and a dump of format 2 are whole" {
 	unpack $format2
 	is_whole solo
@@ -203,14 +200,12 @@ declare_moved() {
 	is_whole solo copy
 }
 
-# bats test_tags=full
 @test "a Raft cluster of format 2 starts with all its data" {
 	unpack $format2
 	declare_moved primary
 	serve_cluster primary
 }
 
-# bats test_tags=full
 @test "a masterless cluster of format 2 starts with all its data" {
 	unpack $format2
 	declare_moved masterless
@@ -248,7 +243,6 @@ has_types() {
 	assert_equal "$(jq -r .value <<<"$output" | xargs)" 'base increment later'
 }
 
-# bats test_tags=full
 @test "a Raft cluster of format 3 starts with all its data" {
 	unpack $format3
 	declare_moved primary
@@ -256,7 +250,6 @@ has_types() {
 	has_types primary primary/n1/kv.sock
 }
 
-# bats test_tags=full
 @test "a masterless cluster of format 3 starts with all its data" {
 	unpack $format3
 	declare_moved masterless
@@ -282,7 +275,6 @@ check_store_dump_and_archive() {
 	assert_equal "$(jq -r .value <<<"$output" | xargs)" 'base increment later'
 }
 
-# bats test_tags=full
 @test "a store, a dump and an archive of format 4 are whole" {
 	unpack $format4
 	check_store_dump_and_archive
@@ -301,13 +293,11 @@ check_compressed() {
 	kv-serve --check -d compressed
 }
 
-# bats test_tags=full
 @test "a compressed store of format 4 is read, salvaged and served" {
 	unpack $format4
 	check_compressed
 }
 
-# bats test_tags=full
 @test "a compressed store of format 4 gets a copy of its dictionary, for salvage" {
 	unpack $format4
 	store=compressed start_server
@@ -319,7 +309,6 @@ check_compressed() {
 	[ -s saved/kv.zstd ]
 }
 
-# bats test_tags=full
 @test "a Raft cluster of format 4 starts with all its data" {
 	unpack $format4
 	declare_moved primary
@@ -327,21 +316,18 @@ check_compressed() {
 	has_types primary primary/n1/kv.sock
 }
 
-# bats test_tags=full
 @test "a masterless cluster of 0.4.0 starts with all its data" {
 	unpack $format4
 	declare_moved masterless
 	serve_cluster masterless
 }
 
-# bats test_tags=full
 @test "the stores, the dump and the archive of 0.5.0 are whole" {
 	unpack $protocol8
 	check_store_dump_and_archive
 	check_compressed
 }
 
-# bats test_tags=full
 @test "a Raft cluster of 0.5.0 starts with all its data" {
 	unpack $protocol8
 	declare_moved primary
@@ -349,21 +335,18 @@ check_compressed() {
 	has_types primary primary/n1/kv.sock
 }
 
-# bats test_tags=full
 @test "a masterless cluster of 0.5.0 starts with all its data" {
 	unpack $protocol8
 	declare_moved masterless
 	serve_cluster masterless
 }
 
-# bats test_tags=full
 @test "the stores, the dump and the archive of 0.6.0 are whole" {
 	unpack $protocol9
 	check_store_dump_and_archive
 	check_compressed
 }
 
-# bats test_tags=full
 @test "a Raft cluster of 0.6.0 starts with all its data" {
 	unpack $protocol9
 	declare_moved primary
@@ -371,21 +354,18 @@ check_compressed() {
 	has_types primary primary/n1/kv.sock
 }
 
-# bats test_tags=full
 @test "a masterless cluster of 0.6.0 starts with all its data" {
 	unpack $protocol9
 	declare_moved masterless
 	serve_cluster masterless
 }
 
-# bats test_tags=full
 @test "the stores, the dump and the archive of 0.7.0 are whole" {
 	unpack $protocol10
 	check_store_dump_and_archive
 	check_compressed
 }
 
-# bats test_tags=full
 @test "a Raft cluster of 0.7.0 starts with all its data" {
 	unpack $protocol10
 	declare_moved primary
@@ -393,21 +373,18 @@ check_compressed() {
 	has_types primary primary/n1/kv.sock
 }
 
-# bats test_tags=full
 @test "a masterless cluster of 0.7.0 starts with all its data" {
 	unpack $protocol10
 	declare_moved masterless
 	serve_cluster masterless
 }
 
-# bats test_tags=full
 @test "the stores, the dump and the archive of 0.8.0 are whole" {
 	unpack $archive2
 	check_store_dump_and_archive
 	check_compressed
 }
 
-# bats test_tags=full
 @test "a Raft cluster of 0.8.0 starts with all its data" {
 	unpack $archive2
 	declare_moved primary
@@ -415,7 +392,6 @@ check_compressed() {
 	has_types primary primary/n1/kv.sock
 }
 
-# bats test_tags=full
 @test "a masterless cluster of 0.8.0 starts with all its data" {
 	unpack $archive2
 	declare_moved masterless
@@ -442,6 +418,7 @@ retries_jobs() {
 	assert_equal "$(kv-get -v -p done: | jq .status | xargs)" '0 0 0'
 }
 
+# bats test_tags=quick
 @test "the stores, the dump and the archive of format 5 are whole" {
 	unpack $format5
 	has_jobs solo
@@ -451,7 +428,6 @@ retries_jobs() {
 	done
 }
 
-# bats test_tags=full
 @test "a store of format 5 retries its dead letters, and a compressed one is whole" {
 	unpack $format5
 	check_compressed
@@ -459,7 +435,6 @@ retries_jobs() {
 	retries_jobs solo
 }
 
-# bats test_tags=full
 @test "a Raft cluster of format 5 starts with all its data and jobs" {
 	unpack $format5
 	declare_moved primary
@@ -469,14 +444,12 @@ retries_jobs() {
 	retries_jobs primary
 }
 
-# bats test_tags=full
 @test "a masterless cluster of 0.9.0 starts with all its data" {
 	unpack $format5
 	declare_moved masterless
 	serve_cluster masterless
 }
 
-# bats test_tags=full
 @test "the restore notes in an archive of format 3 keep their meaning" {
 	unpack $format5
 	cd restores

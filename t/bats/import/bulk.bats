@@ -1,4 +1,5 @@
 # bulk.bats - kv-set --bulk: formats, atomicity, bad records, chunks.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -11,6 +12,7 @@ numbers() {
 	seq 1 "$1" | sed 's/.*/key&\tvalue &/'
 }
 
+# bats test_tags=quick
 @test "records come from standard input or a file" {
 	numbers 10 | kv-set -d s --bulk
 	numbers 20 >file
@@ -21,22 +23,26 @@ numbers() {
 	[ "$(kv-get -d s key25)" = "value 25" ]
 }
 
+# bats test_tags=quick
 @test "escapes of vis(3) become the bytes they stand for" {
 	printf '%s\n' 'k\ty	a\\b\nc\000d\377\^A\M-!\s' | kv-set -d s --bulk --format tsv
 	kv-get -d s $'k\ty' >out
 	printf 'a\\b\nc\000d\377\001\241 ' | cmp - out
 }
 
+# bats test_tags=quick
 @test "of a key that comes twice the last record counts" {
 	printf 'k\t1\nk\t2\n' | kv-set -d s --bulk
 	[ "$(kv-get -d s k)" = 2 ]
 }
 
+# bats test_tags=quick
 @test "an empty input stores nothing and is no error" {
 	run -0 kv-set -d s --bulk </dev/null
 	[ "$(kv-get -d s --count)" -eq 0 ]
 }
 
+# bats test_tags=quick
 @test "a bad line is named, exits 65, and nothing is stored" {
 	kv-set -d s before 1
 	run -65 kv-set -d s --bulk <<<$'a\t1\nb\t2\nno tab here\nc\t3'
@@ -44,17 +50,20 @@ numbers() {
 	[ "$(kv-get -d s --keys)" = before ]
 }
 
+# bats test_tags=quick
 @test "a bad line of a file is named with the file" {
 	printf 'a\t1\n\\q\t2\n' >records
 	run -65 kv-set -d s --bulk records
 	assert_output --partial "line 2 of 'records'"
 }
 
+# bats test_tags=quick
 @test "an empty key in a bulk exits 65" {
 	run -65 kv-set -d s --bulk <<<$'a\t1\n\t2'
 	assert_output --partial 'line 2 of standard input: the key is empty'
 }
 
+# bats test_tags=quick
 @test "JSON records hold text, base64 and times to live" {
 	kv-set -d s --bulk --json <<-'END'
 	{"key":"text","value":"gr\u00fc\u00dfe \"x\""}
@@ -67,6 +76,7 @@ numbers() {
 	[ "$(kv-get -d s --count)" -eq 3 ]
 }
 
+# bats test_tags=quick
 @test "a bad JSON record is named by its line" {
 	run -65 kv-set -d s --bulk --json <<<$'{"key":"a","value":"1"}\n{"key":"b"}'
 	assert_output --partial 'line 2 of standard input'
@@ -230,7 +240,6 @@ numbers() {
 	assert_equal "$(dump)" $'{t}b\t2'
 }
 
-# bats test_tags=full
 @test "endless input for one request is refused at the server's limit" {
 	[ -n "${KV_TEST_POOL:-}" ] || start_server
 	for command in 'kv-set --bulk' 'kv-del --keys-from -'; do
@@ -239,7 +248,6 @@ numbers() {
 	done
 }
 
-# bats test_tags=full
 @test "on a terminal, a very large load into a server suggests --chunk" {
 	[ -z "${KV_TEST_POOL:-}" ] || skip 'the keys have several hash tags'
 	start_server

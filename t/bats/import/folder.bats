@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # kv-set --bulk DIR.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -45,8 +46,10 @@ check_folder() {
 	assert_equal "$(changes)" $'set\tw:index.csv'
 }
 
+# bats test_tags=quick
 @test "a folder loads exactly, and then only its changes, in a directory" { check_folder; }
 
+# bats test_tags=quick
 @test "a folder loads exactly, and then only its changes, on a server" {
 	on_server
 	check_folder
@@ -57,6 +60,7 @@ check_folder() {
 	check_folder
 }
 
+# bats test_tags=quick
 @test "a masterless cluster loads a folder, and its changes" {
 	on_masterless
 	make_site

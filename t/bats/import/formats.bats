@@ -1,5 +1,6 @@
 # formats.bats - what kv-get writes, kv-set --bulk reads: any bytes, the same
 # contents.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -36,12 +37,12 @@ copy_and_compare() {
 	dump -d b --json | cmp - a.json
 }
 
-# bats test_tags=full
 @test "any bytes survive the default format" {
 	random_records 2000 any | kv-set -d a --bulk --json
 	copy_and_compare
 }
 
+# bats test_tags=quick
 @test "any bytes survive JSON" {
 	random_records 2000 any | kv-set -d a --bulk --json
 	copy_and_compare --json
@@ -59,7 +60,6 @@ copy_and_compare() {
 	copy_and_compare --json
 }
 
-# bats test_tags=full
 @test "every single byte survives as key and as value, in both formats" {
 	for i in $(seq 0 255); do
 		byte=$(printf '%b' "\\0$(printf %o "$i")" | base64)
@@ -94,6 +94,7 @@ copy_and_compare() {
 	END
 }
 
+# bats test_tags=quick
 @test "one moment's dump of a server fills another server" {
 	start_server
 	random_records 500 any | kv-set --bulk --json

@@ -2,6 +2,7 @@
 # from_redis.bats - kv-set --bulk --from-redis and kv-get --dump --redis,
 # against Redis itself.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a subshell
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -56,7 +57,6 @@ assert_copied() {
 	assert_equal "$(redis debug digest)" "$digest"
 }
 
-# bats test_tags=full
 @test "all types and databases go from Redis to kv and back" {
 	local digest stream expiry
 
@@ -78,6 +78,7 @@ assert_copied() {
 	[ $(((expiry - 4102444800000) / 600000)) = 0 ]
 }
 
+# bats test_tags=quick
 @test "what kv cannot hold is reported, and the rest is copied" {
 	redis xadd x 1-1 f v
 	redis set '' nameless
@@ -93,7 +94,6 @@ assert_copied() {
 	[ "$(kv-get -d s -k | xargs)" = 'k x' ]
 }
 
-# bats test_tags=full
 @test "TTLs of hash fields and module types are reported" {
 	fill_large 1100
 	redis hset big:h volatile 1
@@ -109,7 +109,6 @@ assert_copied() {
 	[ "$(kv-get -d s -j big:h big:l plain small | jq '.value | length' | xargs)" = '1101 1100 1 2' ]
 }
 
-# bats test_tags=full
 @test "an entry that XNACK has released can be claimed at once" {
 	redis xadd x 1 f v
 	redis xgroup create x g 0
@@ -120,12 +119,14 @@ assert_copied() {
 	assert_output 1-0
 }
 
+# bats test_tags=quick
 @test "an error about a key of Redis names no line" {
 	redis set k v
 	run -65 copy --strip-prefix other:
 	assert_output 'kv-set: the key does not begin with the --strip-prefix'
 }
 
+# bats test_tags=quick
 @test "a Redis that is down is named as such, and options that do not apply are refused" {
 	run -69 kv-set -d s --bulk --from-redis unix:none.sock
 	assert_output --regexp 'none.sock.*; is Redis running there\?$'
@@ -168,7 +169,6 @@ print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
 	refute_output --partial secret
 }
 
-# bats test_tags=full
 @test "databases that INFO does not list are found" {
 	fill_small
 	run -0 copy_through unlisted
@@ -259,6 +259,7 @@ is_linked() { redis-cli -s replica.sock info replication | grep -q "master_link_
 	assert_output 'kv-set: 100 keys copied'
 }
 
+# bats test_tags=quick
 @test "keys that may not be read fail the copy, and the rest is copied" {
 	redis mset mine 1 theirs 2
 	redis acl setuser default resetkeys '~mine'
@@ -268,7 +269,6 @@ is_linked() { redis-cli -s replica.sock info replication | grep -q "master_link_
 	assert_line --partial 'the copy is incomplete'
 }
 
-# bats test_tags=full
 @test "writes are noticed across a save, and a save is not taken for one" {
 	redis set k v
 	redis save
@@ -280,7 +280,6 @@ is_linked() { redis-cli -s replica.sock info replication | grep -q "master_link_
 	assert_line --partial 'was written to during the copy'
 }
 
-# bats test_tags=full
 @test "a key is read again if its list shifts or its type changes" {
 	redis rpush list $(seq 1000)
 	run -0 copy_through writing LRANGE 2 'lpop list 100'
@@ -290,7 +289,6 @@ is_linked() { redis-cli -s replica.sock info replication | grep -q "master_link_
 	assert_copied
 }
 
-# bats test_tags=full
 @test "a long list that keeps shifting fails the copy" {
 	redis eval "for i = 1, 300 do
 		redis.call('rpush', 'list', string.rep('x', 30000) .. i) end" 0
@@ -298,7 +296,6 @@ is_linked() { redis-cli -s replica.sock info replication | grep -q "master_link_
 	assert_line --partial "'list' in database 0 could not be read: it keeps changing"
 }
 
-# bats test_tags=full
 @test "large elements are stored in small writes" {
 	redis eval "for i = 1, 40 do
 		local large = string.rep('x', 100000) .. i
@@ -345,7 +342,6 @@ is_linked() { redis-cli -s replica.sock info replication | grep -q "master_link_
 	assert_output ''
 }
 
-# bats test_tags=full
 @test "redis-cli fails after a dump that was interrupted" {
 	# Commands of 64 bytes end where the pages of a pipe do.
 	seq -f $'k%g\t'"$(printf %032d 0)" 10000 29999 | kv-set -d s --bulk

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # --header, --key @row and --encoding refuse input that they may misread.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -26,6 +27,7 @@ refuses() {
 	assert_output --partial -- "$1"
 }
 
+# bats test_tags=quick
 @test "--header drops padding only if the first or most rows have it" {
 	warns dropped '1, York, "a, b"\n2,, c\n3, Hull, d\n' --header id,city,note
 	assert_equal "${#lines[@]}" 1
@@ -36,6 +38,7 @@ refuses() {
 	assert_equal "$(first)" '{"id":1,"city":"York "}'
 }
 
+# bats test_tags=quick
 @test "--header keeps indentation between tabs" {
 	silent '1\t  web: \n2\t    image\n' --header n,text
 	assert_equal "$(first)" '{"n":1,"text":"  web: "}'
@@ -45,6 +48,7 @@ refuses() {
 	assert_equal "$(first)" '{"n":1,"text":"  \"a\": 1"}'
 }
 
+# bats test_tags=quick
 @test "indented rows may have quoted cells and blank columns" {
 	silent '1\t "a\tb" \t \n2\t c\n' --header n,text
 	assert_equal "$(first)" '{"n":1,"text":"a\tb"}'
@@ -52,11 +56,13 @@ refuses() {
 	assert_equal "$(first)" '{"n":1,"text":" a"}'
 }
 
+# bats test_tags=quick
 @test "a file's own header shows padding between tabs" {
 	silent 'n\t text\n1\t a\n'
 	assert_equal "$(first)" '{"n":1,"text":"a"}'
 }
 
+# bats test_tags=quick
 @test "spaces and tabs after a closing quote are dropped" {
 	for d in ',' ';' '|' '\t'; do
 		for blank in '\t' ' ' ' \t '; do
@@ -67,6 +73,7 @@ refuses() {
 	done
 }
 
+# bats test_tags=quick
 @test "a tab after a closing quote does not mislead the choice of a layout" {
 	silent '"day"\t,"sum"\t\r\n"Mon"\t,"3,600.00"\t\r\n'
 	assert_equal "$(first)" '{"day":"Mon","sum":3600.00}'
@@ -264,7 +271,6 @@ megabytes() {
 		print "invalid" }'
 }
 
-# bats test_tags=full
 @test "input is read only up to the server's size limit" {
 	unset KV_DIR
 	store=small start_server --max-line 1M
@@ -289,7 +295,6 @@ megabytes() {
 	run -1 kv-get 100
 }
 
-# bats test_tags=full
 @test "input for a directory is read only up to the limit of a write" {
 	run -65 kv-set --bulk < <(megabytes 1152)
 	assert_output --partial '1152 MiB (use --chunk)'

@@ -1,6 +1,7 @@
 # input.bats - text files as other programs save them, in each program that
 # reads one. t/unit/cli/formats_test.c has the details of the formats.
 # shellcheck disable=SC2154 # helper.bash sets $port
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -20,6 +21,7 @@ saved_as() {
 	esac
 }
 
+# bats test_tags=quick
 @test "a dump is verified and loaded however it was saved, also from a pipe" {
 	printf 'a\tZürich\\r\\n\nb\t2\n' | kv-set -d s --bulk
 	kv-get -d s --dump >clean
@@ -37,6 +39,7 @@ saved_as() {
 	[ ! -e none ]
 }
 
+# bats test_tags=quick
 @test "--check-only counts, and --format dump takes only a dump" {
 	: >empty
 	run -0 --separate-stderr kv-set --bulk --check-only empty
@@ -51,6 +54,7 @@ saved_as() {
 	[ ! -e s ]
 }
 
+# bats test_tags=quick
 @test "compressed input is refused with the pipe that reads it" {
 	printf 'a\t1\n' | gzip >a.gz
 	run -65 kv-set -d s --bulk a.gz
@@ -59,6 +63,7 @@ saved_as() {
 	assert_output --partial 'compressed with gzip'
 }
 
+# bats test_tags=quick
 @test "unescaped input is refused, and an error stores nothing" {
 	run -65 kv-set -d s --bulk <<<$'a\tC:\\temp\nb\tD:\\new'
 	assert_output --regexp '^kv-set: line 1 .* --format raw'
@@ -68,6 +73,7 @@ saved_as() {
 	[ "$(kv-get -d s a)" = 'C:\temp' ]
 }
 
+# bats test_tags=quick
 @test "--null and a value from standard input stay exact bytes" {
 	printf '\377\376a\r\n\r' >value
 	kv-set -d s one - <value
@@ -76,6 +82,7 @@ saved_as() {
 	kv-get -d s $'\357\273\277two' | cmp - value
 }
 
+# bats test_tags=quick
 @test "--prefix comes before each key, and --replace sees it" {
 	kv-set -d s app:OLD 1
 	kv-set -d s --bulk --format env -p app: --replace app: <<<'A=1'
@@ -89,6 +96,7 @@ saved_as() {
 	assert_output --partial 'line 1 of standard input: key too long'
 }
 
+# bats test_tags=quick
 @test "--key and --value choose a column or a member" {
 	kv-set -d s --bulk --format csv --key id --value name <<<$'id,name,x\na,Ada,1'
 	kv-set -d s --bulk --json --key id <<<'[{"id": 7, "x": 1.0}]'
@@ -139,7 +147,6 @@ large() {
 	}'
 }
 
-# bats test_tags=full
 @test "with --chunk every format streams in bounded memory" {
 	if sanitized; then
 		skip "a sanitizer needs more address space"
@@ -154,7 +161,6 @@ large() {
 	[ "$(kv-get -d s k | wc -c)" -eq 4000 ]
 }
 
-# bats test_tags=full
 @test "users files, member lists and vectors are read however they were saved" {
 	local hash
 	hash=$(head -c 32 /dev/urandom | base64 | kv-serve --hash-token)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Sheets without a unique column, a header, UTF-8 or complete rows.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -10,6 +11,7 @@ setup() {
 import() { kv-set --bulk --format "${format:-csv}" --replace '' -f "$@"; }
 keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 
+# bats test_tags=quick
 @test "--key @row keeps every row, in input order, also in chunks" {
 	echo city,n >in.csv
 	seq -f York,%g 120 >>in.csv
@@ -22,6 +24,7 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	done
 }
 
+# bats test_tags=quick
 @test "keys of several columns never collide, and are the same for JSON" {
 	printf '%s\n' a,b,n x:y,z,1 x,y:z,2 x%3Ay,z,3 ,z,4 z,,5 | import --key a,b
 	expected=':z x%253Ay:z x%3Ay:z x:y:z z:'
@@ -33,6 +36,7 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	run -65 import --key a,c <<<$'a,b\n1,2'
 }
 
+# bats test_tags=quick
 @test "a real column wins over @row and a list" {
 	for key in @row a,b; do
 		import --key $key <<<"a,b,\"$key\""$'\n1,2,csv'
@@ -42,6 +46,7 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	done
 }
 
+# bats test_tags=quick
 @test "each refusal names the option that loads the sheet" {
 	printf '1;Z\xfcrich \x80;5\n2;York\n' >in.csv
 	run -65 import --key id <<<'1,York,5'
@@ -71,6 +76,7 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 
 sheet() { printf '%s\n' "$@" | kv-set --bulk --format csv -p s: --replace s:; }
 
+# bats test_tags=quick
 @test "a record with its own number or date is not dropped as a total" {
 	run -65 sheet id,title,price 1,Alien,9.99 2,Heat,14.99 '3,Total Recall,24.99'
 	assert_output --partial --force
@@ -82,12 +88,14 @@ sheet() { printf '%s\n' "$@" | kv-set --bulk --format csv -p s: --replace s:; }
 	assert_equal "$(kv-search --sum price)" 57
 }
 
+# bats test_tags=quick
 @test "a rounded subtotal that repeats its group's month is skipped" {
 	sheet month,region,city,amount 2025-01,N,a,100.33 2025-01,N,b,200.33 \
 		'2025-01,N Total,,300.67' 2025-02,S,c,150 2025-02,S,d,270 '2025-02,S Total,,420'
 	assert_equal "$(kv-search --sum amount)" 720.66
 }
 
+# bats test_tags=quick
 @test "exact sums are not stored as a record, whatever their label" {
 	run -65 sheet region,a,b 'All regions,157,600' N,100,200 S,50,300 W,7,100
 	assert_output --partial 'line 2 '
@@ -98,12 +106,14 @@ sheet() { printf '%s\n' "$@" | kv-set --bulk --format csv -p s: --replace s:; }
 	sheet item,a,b w,1,1 x,1,2 y,1,1 z,3,4
 }
 
+# bats test_tags=quick
 @test "repeated names get a suffix that no other column has" {
 	run -0 import --key id <<<$'id,x,x,x_2\n1,a,b,c'
 	assert_output --partial 'repeated names'
 	assert_equal "$(kv-get 1)" '{"id":1,"x":"a","x_2_2":"b","x_2":"c"}'
 }
 
+# bats test_tags=quick
 @test "a second header in another order is refused" {
 	run -65 import --key id <<<$'id,a,b\n1,x,y\nid,b,a\n2,y,x'
 	assert_output --regexp 'line 3 .*another order'

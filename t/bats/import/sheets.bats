@@ -1,5 +1,6 @@
 # sheets.bats - importing tables: column types, titles, totals and previews.
 # shellcheck disable=SC2016 # dollars are a currency
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -31,12 +32,14 @@ keeps() {
 	reads "$1" "\"${1//|/\"|\"}\"" "${@:2}"
 }
 
+# bats test_tags=quick
 @test "JSON numbers and text keep their bytes" {
 	reads '9.50|1e3|-0|1E+5|12345678901234567890123' '9.50|1e3|-0|1E+5|12345678901234567890123'
 	reads '1.125|2.500' '1.125|2.500'
 	keeps 'a||N/A|2026-12-31'
 }
 
+# bats test_tags=quick
 @test "an ambiguous column stays text or is refused, and --type decides" {
 	delimiter=';' column '5|1.200'
 	run -65 import in.csv
@@ -53,6 +56,7 @@ keeps() {
 	run -2 import --type n=float in.csv
 }
 
+# bats test_tags=quick
 @test "an outlier does not decide the decimal mark" {
 	column '1.200|2.400|3,5'
 	run -65 import in.csv
@@ -88,7 +92,6 @@ keeps() {
 	reads '4 kg|500 g|7' '"4 kg"|"500 g"|7' --type n=number
 }
 
-# bats test_tags=full
 @test "a large pipe is kept in memory if TMPDIR is missing or full" {
 	{
 		echo id,n,note
@@ -170,11 +173,13 @@ keeps() {
 	assert_output --partial "--skip-row ''"
 }
 
+# bats test_tags=quick
 @test "a sheet of one column loads, and a small pipe needs no temporary file" {
 	printf 'id\n7\n8\n' | TMPDIR=missing import
 	assert_equal "$(kv-get 8)" '{"id":8}'
 }
 
+# bats test_tags=quick
 @test "a sheet with an invalid row stores no chunk" {
 	for last in 'b,"2"x' a,2; do
 		run -65 import -c 1 <<<$'id,n\na,1\n'"$last"
@@ -183,7 +188,6 @@ keeps() {
 	done
 }
 
-# bats test_tags=full
 @test "the last row of a large pipe or file decides" {
 	{
 		printf '\nid,n,note\r\n'

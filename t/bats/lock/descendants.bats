@@ -2,6 +2,7 @@
 # The descendants of a command of kv-lock or kv-watch --exec end before the next
 # holder starts. Each holds a shared lock on the file "work" while it lives.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -67,7 +68,6 @@ daemons_live() {
 	run -1 flock -n far true
 }
 
-# bats test_tags=full
 @test "descendants end before the next holder, whichever signal ends kv-lock" {
 	ulimit -c 0
 	for signal in TERM INT HUP QUIT USR1 ALRM KILL; do
@@ -78,6 +78,7 @@ daemons_live() {
 	done
 }
 
+# bats test_tags=quick
 @test "descendants end before the next worker gets the job" {
 	for signal in TERM KILL; do
 		kv-set job:1 x
@@ -87,6 +88,7 @@ daemons_live() {
 	done
 }
 
+# bats test_tags=quick
 @test "the lock is held while a descendant cleans up" {
 	launch kv-lock a sh -c 'setsid sh child "echo >held; cat go; touch clean" &
 		cat started; trap "exit 0" TERM; echo >held; wait'
@@ -98,7 +100,6 @@ daemons_live() {
 	ended 0 "$holder"
 }
 
-# bats test_tags=full
 @test "descendants that ignore SIGTERM are killed, with the lease renewed meanwhile" {
 	launch kv-lock --ttl 4 a sh tree ''
 	kill "$holder"
@@ -106,7 +107,6 @@ daemons_live() {
 	ended 143 "$holder"
 }
 
-# bats test_tags=full
 @test "descendants end when the lease cannot be renewed" {
 	# The last tenth of the lease is all the time that they have to exit.
 	launch kv-lock --ttl 10 a sh tree ''
@@ -115,7 +115,6 @@ daemons_live() {
 	flock -n work true
 }
 
-# bats test_tags=full
 @test "descendants end in time when all processes of kv-lock are stopped" {
 	# The last tenth of the lease is all the time that they have to exit.
 	launch kv-lock --ttl 10 a sh tree ''
@@ -126,6 +125,7 @@ daemons_live() {
 	ended 137 "$holder"
 }
 
+# bats test_tags=quick
 @test "a signal to the command's parent acts on kv-lock" {
 	for signal in TERM KILL; do
 		launch kv-lock --ttl 100 a sh tree
@@ -172,7 +172,6 @@ daemons_live() {
 	daemons_live
 }
 
-# bats test_tags=full
 @test "the daemons of an earlier job survive when a later job is ended" {
 	for how in 'TERM holder' 'KILL holder' 'KILL reaper'; do
 		rm -f near far
@@ -186,7 +185,6 @@ daemons_live() {
 	done
 }
 
-# bats test_tags=full
 @test "descendants of kv-watch --exec end before the state file is used again" {
 	for how in 'TERM ' 'HUP ' 'KILL ' 'KILL -'; do
 		rm -f pos
@@ -207,6 +205,7 @@ daemons_live() {
 	daemons_live
 }
 
+# bats test_tags=quick
 @test "the exit status is reported when SIGCHLD is ignored" {
 	run -7 timeout -s KILL 60 env --ignore-signal=CHLD kv-lock a sh -c 'exit 7'
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-lock in a cron job: ending holds, and what it reports.
 # shellcheck disable=SC2016,SC2154 # other shells; the helper sets variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -12,6 +13,7 @@ setup() {
 
 has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 
+# bats test_tags=quick
 @test "--release ends that hold alone, and a waiter gets the lock" {
 	start_server
 	kv-lock --hold 1h a true
@@ -27,6 +29,7 @@ has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 	run -1 kv-lock -n ab true
 }
 
+# bats test_tags=quick
 @test "--release leaves a running command its lock, and a job its delay" {
 	start_server
 	run -1 kv-lock --hold 1h a sh -c 'kv-lock --release a || kv-lock -qn a true'
@@ -36,6 +39,7 @@ has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 	assert_output --partial 'waiting for its delay'
 }
 
+# bats test_tags=quick
 @test "a hold is no job, even if a key has its name" {
 	start_server
 	kv-set a 1
@@ -48,6 +52,7 @@ has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 	kv-lock --release a
 }
 
+# bats test_tags=quick
 @test "a repeated release does not end a later hold" {
 	start_server
 	kv-lock --hold 1h a true
@@ -58,6 +63,7 @@ has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 	[ "$(talk "$request" | jq .deleted)" = 0 ]
 }
 
+# bats test_tags=quick
 @test "--release needs the right to write" {
 	umask 077
 	head -c 32 /dev/urandom | base64 >token
@@ -71,6 +77,7 @@ has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 	assert_output --partial 'permission denied'
 }
 
+# bats test_tags=quick
 @test "only a command that has started leaves a hold" {
 	start_server
 	touch plain
@@ -110,7 +117,6 @@ has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 	[ "$(grep -c "waiting: 'a' .* process $holder," seen)" = 1 ]
 }
 
-# bats test_tags=full
 @test "a hold can be ended after the loss of any node" {
 	for mode in raft masterless; do
 		kv-cluster run --mode $mode -- sh -ec '

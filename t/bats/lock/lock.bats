@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # kv-lock: commands that run one after the other, on one server.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
-# bats file_tags=threads
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper
@@ -22,6 +22,7 @@ let_go() {
 	ended 0 "$holder"
 }
 
+# bats test_tags=quick
 @test "a command has the lock, and its exit status is that of kv-lock" {
 	start_server
 	run -7 kv-lock a sh -c 'echo "$KV_LOCK $KV_LOCK_TOKEN"; exit 7'
@@ -30,6 +31,7 @@ let_go() {
 	[ "$output" -gt 1 ]
 }
 
+# bats test_tags=quick
 @test "a command that is killed, missing or no program is told apart" {
 	start_server
 	run -137 kv-lock a sh -c 'kill -KILL $$'
@@ -40,6 +42,7 @@ let_go() {
 	run -1 kv-lock --list
 }
 
+# bats test_tags=quick
 @test "who does not want to wait is told who has the lock" {
 	start_server
 	hold
@@ -55,6 +58,7 @@ let_go() {
 	run -0 kv-lock -n a true
 }
 
+# bats test_tags=quick
 @test "the list says who holds what since when" {
 	start_server
 	hold
@@ -66,6 +70,7 @@ let_go() {
 	run -1 kv-lock --list
 }
 
+# bats test_tags=quick
 @test "a list of several pages has each lock once" {
 	start_server
 	seq -f 'n%04.0f' 1999 >names
@@ -75,7 +80,6 @@ let_go() {
 	cut -f 1 list | cmp - names
 }
 
-# bats test_tags=full
 @test "those who wait are served in their order" {
 	start_server
 	hold
@@ -102,6 +106,7 @@ let_go() {
 	assert_output 20
 }
 
+# bats test_tags=quick
 @test "a signal goes to the command" {
 	start_server
 	kv-lock a sh -c 'trap "echo got it >got; exit 3" TERM
@@ -165,7 +170,6 @@ occupy() {
 	group=$(pgrep -P "$(pgrep -P $holder -x kv-reaper)" -x flock)
 }
 
-# bats test_tags=full
 @test "a command ends before another has its lock, whoever of kv-lock is stopped" {
 	start_server
 	for others in '' guard 'guard -group'; do
@@ -180,7 +184,6 @@ occupy() {
 	done
 }
 
-# bats test_tags=full
 @test "a command that is stopped does not keep its lock" {
 	start_server
 	occupy 5
@@ -189,7 +192,6 @@ occupy() {
 	ended 75 $holder
 }
 
-# bats test_tags=full
 @test "a job that is suspended goes on in time or not at all" {
 	start_server
 	run -0 "$tests/terminal" 24 80 nothing x bash -mc '
@@ -236,7 +238,6 @@ occupy() {
 	assert_output --partial 'could not be renewed in time'
 }
 
-# bats test_tags=full
 @test "without its server a lock is not lost at once, by whatever way it is asked" {
 	start_server
 	unset KV_ADDR
@@ -267,7 +268,6 @@ occupy() {
 	kill -CONT "$server"
 }
 
-# bats test_tags=full
 @test "a server that hangs is given up after the time for an answer, not later" {
 	local began
 
@@ -297,7 +297,6 @@ occupy() {
 	[ -e after ]
 }
 
-# bats test_tags=full
 @test "a server that is asked to end does not wait for those who wait" {
 	start_server
 	hold

@@ -53,7 +53,6 @@ rises() {
 	last=$next
 }
 
-# bats test_tags=quick
 @test "clients of all nodes exclude each other" {
 	start_masterless
 	kv-set count 0

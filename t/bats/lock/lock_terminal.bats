@@ -2,6 +2,7 @@
 # On a terminal the command shares the caller's process group, and the lock keeps
 # its guarantees. Each descendant holds a shared lock on the file "work".
 # shellcheck disable=SC2016,SC2154 # for its shells; the helper sets variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -48,6 +49,7 @@ has_lines() {
 	[ -e log ] && [ "$(wc -l <log)" -ge "$1" ]
 }
 
+# bats test_tags=quick
 @test "the command is in the caller's process group only on a terminal" {
 	echo '[ "$(ps -o pgid= -p $$)" = "$(ps -o pgid= -p "$1")" ]' >shares
 	run -0 "$tests/terminal" 24 80 never x sh -c 'kv-lock a sh shares $$; exit'
@@ -59,6 +61,7 @@ has_lines() {
 	done
 }
 
+# bats test_tags=quick
 @test "descendants end before the next holder when kv-lock or its reaper is killed, or both" {
 	for victims in holder reaper both; do
 		on_terminal kv-lock --ttl 600 a sh tree
@@ -82,6 +85,7 @@ has_lines() {
 	run -0 timeout 60 flock work true
 }
 
+# bats test_tags=quick
 @test "SIGTERM for kv-lock ends the descendants, and spares the caller" {
 	on_terminal kv-lock --ttl 600 a sh tree
 	kill "$holder"

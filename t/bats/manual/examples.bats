@@ -1,4 +1,5 @@
 # examples.bats - what the manual pages show runs as shown.
+# cpu_budget=8
 
 setup() {
 	load ../support/helper

@@ -1,6 +1,7 @@
 # examples_admin.bats - the examples of the README and the operator's pages run
 # as shown.
 # shellcheck disable=SC2154 # helper.bash and bats set variables
+# cpu_budget=20
 
 setup() {
 	load ../support/helper

@@ -2,6 +2,7 @@
 # recommend in a sentence or a display without output, run as written.
 # shellcheck disable=SC2016 # commands are passed as text
 # shellcheck disable=SC2154 # helper.bash and bats set variables
+# cpu_budget=4
 
 setup() {
 	load ../support/helper

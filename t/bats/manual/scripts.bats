@@ -1,5 +1,6 @@
 # scripts.bats - the scripts of kv-scripts(7) do what they are for, in a shell
 # that has nothing but what POSIX says.
+# cpu_budget=3
 
 setup() {
 	load ../support/helper

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # harness.bats - t/run, and the linters.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -24,7 +25,6 @@ program() {
 	chmod +x "$1"
 }
 
-# bats test_tags=full
 @test "the quick tier leaves out the tests tagged full, unless they are quick too" {
 	suite a.bats <<-'END'
 		test plain { true; }
@@ -40,7 +40,6 @@ program() {
 	assert_line '3 passed, 0 failed'
 }
 
-# bats test_tags=full
 @test "a quick run and the rest run each test once, and again what was skipped or sampled" {
 	for name in plain skips; do
 		suite $name.bats <<-END
@@ -62,6 +61,7 @@ program() {
 		'plain=second sampled=full skips=first skips=second skips=third whole=rest'
 }
 
+# bats test_tags=quick
 @test "a unit test runs in the quick tier or in the rest, and reports a sample" {
 	cat >tiers.c <<-'END'
 		#include "test.h"
@@ -77,7 +77,6 @@ program() {
 	assert_equal "$(KV_TEST_TIER=full ./tiers | xargs)" 'ok 1 plain ok 2 slow # 8 ok 3 seeded 1..3'
 }
 
-# bats test_tags=full
 @test "a quick file over its budget is reported, and passes" {
 	suite large.bats <<-'END'
 		test busy { (ulimit -t 2 && exec sha256sum /dev/zero) || true; }
@@ -90,6 +89,7 @@ program() {
 	refute_output --partial 'OVER BUDGET'
 }
 
+# bats test_tags=quick
 @test "the file that took longest starts first, and a skip has its reason" {
 	mkdir t
 	program t/short 'ok 1 a'
@@ -102,6 +102,7 @@ program() {
 	assert_line '1 passed, 0 failed, 1 skipped'
 }
 
+# bats test_tags=quick
 @test "two files cannot share one result" {
 	mkdir -p a/t b/t
 	program a/t/x 'not ok 1'
@@ -110,6 +111,7 @@ program() {
 	assert_output --partial 'several files'
 }
 
+# bats test_tags=quick
 @test "reap fails if any of the processes failed" {
 	false &
 	first=$!
@@ -135,7 +137,6 @@ program() {
 	assert_line '0 passed, 1 failed'
 }
 
-# bats test_tags=full
 @test "checks that errexit ignores are found" {
 	command -v shfmt >/dev/null || skip 'shfmt, which make lint installs, is missing'
 	suite a.bats <<-'END'
@@ -159,6 +160,7 @@ program() {
 	assert_equal "$(cut -d : -f 2 <<<"$output" | xargs)" '2 7 8 13 14'
 }
 
+# bats test_tags=quick
 @test "lint refuses a check by jq that passes without input" {
 	sed 's/JQ/jq/' >script <<-'END'
 		JQ -e .ok # -n
@@ -172,7 +174,6 @@ program() {
 	assert_equal "$(cut -d : -f 2 <<<"$output" | xargs)" '1 3 6'
 }
 
-# bats test_tags=full
 @test "lint takes the files that differ from a commit, and for the compilers their includers" {
 	command -v git >/dev/null || skip 'git is not installed'
 	mkdir -p common/a t/unit
@@ -208,6 +209,7 @@ program() {
 	assert_equal "$(sort -u "$BATS_TEST_TMPDIR/given" | wc -l)" 14
 }
 
+# bats test_tags=quick
 @test "lint refuses an unknown top-level entry and a large file" {
 	mkdir -p tree/{build,t/releases}
 	cd tree

@@ -1,4 +1,5 @@
 # install.bats - what make install puts where, and whether others can use it.
+# bats file_tags=full
 
 setup_file() {
 	umask 077
@@ -22,6 +23,7 @@ setup() {
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "every program is installed and runs" {
 	for source in "$tree"/cmd/kv-*; do
 		program=$(basename "$source")
@@ -29,6 +31,7 @@ setup() {
 	done
 }
 
+# bats test_tags=quick
 @test "every page is installed in its section, readable by all" {
 	for page in "$tree"/man/*.[1-8]; do
 		cmp "$page" "$root/opt/kv/share/man/man${page##*.}/$(basename "$page")"
@@ -36,6 +39,7 @@ setup() {
 	[ -z "$(find "$root" -type f ! -perm -444)" ]
 }
 
+# bats test_tags=quick
 @test "each function of the library leads to libkv(3)" {
 	sed -n 's/^\.Nm \(kv_[a-z_]*\).*/\1/p' "$tree/man/libkv.3" >names
 	grep -qx kv_open names
@@ -44,6 +48,7 @@ setup() {
 	done <names
 }
 
+# bats test_tags=quick
 @test "bats loads the installed library" {
 	export BATS_LIB_PATH=$root/opt/kv/lib/bats
 	unset -f kv_assert_value
@@ -52,7 +57,6 @@ setup() {
 	KV_DIR=s kv_assert_value k v
 }
 
-# bats test_tags=full
 @test "the units give the server no more rights than it needs" {
 	for unit in "$root"/opt/kv/lib/systemd/system/*.service; do
 		run -0 systemd-analyze security --offline=yes --threshold=20 "$unit"
@@ -61,7 +65,6 @@ setup() {
 	run ! grep -rE '@[A-Z]+@' "$root/opt/kv/lib/systemd" "$root/opt/kv/lib/sysusers.d"
 }
 
-# bats test_tags=full
 @test "systemd takes the units and the user from any prefix, as the page says" {
 	mkdir system
 	cp -r "$root/opt" system
@@ -74,6 +77,7 @@ setup() {
 	[ "$(readlink system/etc/systemd/system/kv-serve.service)" = "$unit" ]
 }
 
+# bats test_tags=quick
 @test "kv.pc names the place, the version and the libraries" {
 	export PKG_CONFIG_PATH=$root/opt/kv/lib/pkgconfig
 	[ "$(pkg-config --variable=prefix kv)" = /opt/kv ]
@@ -82,6 +86,7 @@ setup() {
 	assert_output --partial '-L/opt/kv/lib -lkv'
 }
 
+# bats test_tags=quick
 @test "the installed libraries export nothing but kv.h" {
 	sed -n 's/.*[ *]\(kv_[a-z_]*\)(.*/\1/p' "$root/opt/kv/include/kv.h" |
 		grep -v '_fn$' | sort -u >api
@@ -132,7 +137,6 @@ flags_of() {
 	assert_output --partial 'Shared library: [libkv.so.0]'
 }
 
-# bats test_tags=full
 @test "the link line of each earlier release works" {
 	flags=(-I"$root/opt/kv/include" -L"$root/opt/kv/lib")
 	run_example "${flags[@]}" -lkv -lcjson -lbsd -lxxhash -lutf8proc -lpthread
@@ -140,7 +144,6 @@ flags_of() {
 		-lkv -lcjson -lbsd -lxxhash -lutf8proc -lstemmer -lpthread -lm
 }
 
-# bats test_tags=full
 @test "all of libkv.a can be linked into a shared object" {
 	flags_of kv
 	# shellcheck disable=SC2046 # several flags
@@ -169,7 +172,6 @@ flags_of() {
 	run -0 grep -c 'extern "C"' "$root/opt/kv/include/kv.h"
 }
 
-# bats test_tags=full
 @test "without the headers of librados make builds, and --rados says what to install" {
 	mkdir -p include/rados objects
 	echo '#error not installed' >include/rados/librados.h
@@ -181,7 +183,6 @@ flags_of() {
 	assert_output --partial 'install librados-dev'
 }
 
-# bats test_tags=full
 @test "without a library, make and make install name its package and make deps" {
 	mkdir include
 	echo '#error not installed' | tee include/uv.h >include/zstd.h
@@ -193,7 +194,6 @@ flags_of() {
 	done
 }
 
-# bats test_tags=full
 @test "compile lines are short unless V=1" {
 	local object=$PWD/objects/common/base/buf.o
 
@@ -213,7 +213,6 @@ jobs_of() {
 		BUILD="$PWD/objects" "$@" 2>&1 | sed -n 's/.* jobs=\([-j0-9]*\).*/\1/p'
 }
 
-# bats test_tags=full
 @test "make and make install use every processor, unless -j is given" {
 	export MAKEFLAGS='' OMP_NUM_THREADS=7 # which nproc prints
 	assert_equal "$(jobs_of all)" -j7
@@ -223,14 +222,12 @@ jobs_of() {
 	assert_equal "$(jobs_of clean all)" ''
 }
 
-# bats test_tags=full
 @test "uninstall leaves nothing behind" {
 	cp -r "$root" again
 	make -C "$tree" -j1 -s uninstall PREFIX=/opt/kv DESTDIR="$PWD/again"
 	[ -z "$(find again ! -type d)" ]
 }
 
-# bats test_tags=full
 @test "install-strip installs smaller programs" {
 	make -C "$tree" -j1 -s install-strip BUILD="$(realpath --relative-to="$tree" "$BUILD")" \
 		PREFIX=/opt/kv DESTDIR="$PWD"

@@ -1,5 +1,6 @@
 # library.bats - the bats library, and the examples of kv-bats(7).
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -26,12 +27,14 @@ example() {
 		"$source_dir/man/kv-bats.7" | sed "s/\\\\(aq/'/g; s/\\\\e/\\\\/g"
 }
 
+# bats test_tags=quick
 @test "the failover suite of kv-bats(7) passes" {
 	run_suite 0 < <(example 1)
 	assert_line 'ok 1 a write survives the loss of the leader'
 	no_cluster_is_left
 }
 
+# bats test_tags=quick
 @test "the tests of a file can share a server, as in kv-bats(7)" {
 	run_suite 0 < <(example 2)
 	assert_line --index 0 1..2

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # kv-queue work: a prefix is a queue of jobs.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
-# bats file_tags=threads
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper
@@ -53,6 +53,7 @@ attempted() {
 	assert_equal "$(grep -c '"count":7' answers)" "$1"
 }
 
+# bats test_tags=quick
 @test "each job is done, the first key first, and then there is nothing to do" {
 	start_server
 	jobs_of 3
@@ -68,7 +69,6 @@ jobs:00003=3 jobs:00003'
 	kv-get job
 }
 
-# bats test_tags=full
 @test "a job that fails is tried again after a pause" {
 	start_server
 	jobs_of 1
@@ -80,6 +80,7 @@ kv-queue: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	assert_output $'1\n1\n1'
 }
 
+# bats test_tags=quick
 @test "who does not want to wait leaves jobs that failed" {
 	start_server
 	jobs_of 2
@@ -96,6 +97,7 @@ kv-queue: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	assert_output 'jobs:00001	1'
 }
 
+# bats test_tags=quick
 @test "a job that failed does not rest when its key is set again" {
 	start_server
 	jobs_of 2
@@ -110,7 +112,6 @@ kv-queue: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	[ ! -e never ]
 }
 
-# bats test_tags=full
 @test "who cannot tell that a job is done says so" {
 	start_server
 	jobs_of 1
@@ -119,6 +120,7 @@ kv-queue: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	kill -CONT "$server"
 }
 
+# bats test_tags=quick
 @test "a job is not done again when the leader hangs as it ends" {
 	start_cluster 3 --election-timeout 500
 	KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}
@@ -247,7 +249,6 @@ kv-queue: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	assert_output 2
 }
 
-# bats test_tags=full
 @test "of many workers, no two have one job" {
 	start_server
 	jobs_of 500
@@ -261,7 +262,6 @@ kv-queue: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	assert_output 500
 }
 
-# bats test_tags=full
 @test "jobs are done, and none by two at once, while leaders and workers are killed" {
 	local n=1200 left worker killed=0
 
@@ -313,7 +313,6 @@ kv-queue: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	run -2 kv-set -d s --unique '' 1
 }
 
-# bats test_tags=full
 @test "many add jobs while leaders are killed: each is there once" {
 	start_cluster 3 --election-timeout 500
 	KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}

@@ -1,17 +1,18 @@
 # nested_queues.bats - queues whose prefixes begin with one another.
 # shellcheck disable=SC2016,SC2030,SC2031 # for its shells; each test has its own
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-# bats test_tags=full
 @test "a cluster adds no job to a nested queue" {
 	kv_setup
 	jobs_stay_apart
 }
 
+# bats test_tags=quick
 @test "no job is added to a nested queue, with or without a server" {
 	KV_DIR=direct jobs_stay_apart
 	start_server
@@ -28,6 +29,7 @@ jobs_stay_apart() {
 	done
 }
 
+# bats test_tags=quick
 @test "a time in a job's key is not taken for a nested queue's serial number" {
 	start_server
 	for _ in fresh restored; do
@@ -43,12 +45,14 @@ jobs_stay_apart() {
 	done
 }
 
+# bats test_tags=quick
 @test "a dead letter with a time in its key is retried" {
 	export KV_DIR=s
 	kv-set dead:job1798562729000000000 nano
 	assert_equal "$(kv-queue retry job)" job1798562729000000000
 }
 
+# bats test_tags=quick
 @test "a job goes after named jobs without extending their names" {
 	export KV_DIR=s
 	kv-set q:17 named
@@ -59,6 +63,7 @@ jobs_stay_apart() {
 	assert_equal "$(kv-get -v -p q: | xargs)" 'named first second'
 }
 
+# bats test_tags=quick
 @test "imported jobs are not overtaken or overwritten" {
 	export KV_DIR=s
 	seq -f $'q:%016.0f\told' 50 | kv-set --bulk
@@ -89,6 +94,7 @@ jobs_stay_apart() {
 	done
 }
 
+# bats test_tags=quick
 @test "a bare name leaves its neighbours alone" {
 	export KV_DIR=s
 	printf '%s\tkeep\n' jobs-config jobs.bak jobsite dead:jobs-old | kv-set --bulk
@@ -125,6 +131,7 @@ jobs_stay_apart() {
 	assert_equal "$(kv-queue work --nested print: cat)" red
 }
 
+# bats test_tags=quick
 @test "a service that finds only nested jobs says so, and waits for its own" {
 	load ../support/waits
 	start_server

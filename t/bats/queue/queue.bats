@@ -2,6 +2,7 @@
 # Queues that give up: attempts, dead letters, delays, parallel workers,
 # draining and the states of jobs.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -50,6 +51,7 @@ start_gated() {
 	servers+=("$worker")
 }
 
+# bats test_tags=quick
 @test "a job that kills its worker backs off, and is dead after its last try" {
 	start_server
 	kv-set job:1 '{"an":"Zoë 李雷"}'
@@ -69,6 +71,7 @@ start_gated() {
 	run -1 kv-lock --list --json
 }
 
+# bats test_tags=quick
 @test "only a take with a limit of tries asks for a renewal" {
 	start_server
 	kv-set job:1 x
@@ -78,6 +81,7 @@ start_gated() {
 	talk "{$take}" | jq -en 'input | .key and .renew == null'
 }
 
+# bats test_tags=quick
 @test "the last failure moves a job, and overwrites no earlier one" {
 	start_server
 	kv-set job:1 first
@@ -91,6 +95,7 @@ start_gated() {
 	assert_output $'1\n1'
 }
 
+# bats test_tags=quick
 @test "an unlock cannot give up on a job that was taken without a limit" {
 	start_server
 	kv-set job:1 x
@@ -100,7 +105,6 @@ start_gated() {
 	assert_equal "$(states job:)" 'job:1 backoff 1 1 3 false'
 }
 
-# bats test_tags=full
 @test "attempts and delays survive a restart, and are listed" {
 	start_server
 	kv-set job:1 x
@@ -123,7 +127,6 @@ $late delayed 0 0 null false"
 	assert_output --partial 'waiting for its delay of 3600 s'
 }
 
-# bats test_tags=full
 @test "attempts, limits and delays survive the loss of the leader" {
 	start_cluster 3 --election-timeout 500
 	export KV_ADDR=${members//n[1-3]=/}
@@ -321,7 +324,6 @@ count_in_state() {
 	[ "$(kv-queue list job: | grep -cw "$1")" = "$2" ]
 }
 
-# bats test_tags=full
 @test "many delayed jobs are added beside other writes, and each waits its time" {
 	start_server
 	export KV_ADDR=127.0.0.1:${port:?}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-queue work: --arg, dead letters by default, --give-up-on and --progress.
 # shellcheck disable=SC2016,SC1083,SC2154 # for its shells; placeholders; the helper
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -10,6 +11,7 @@ setup() {
 
 add() { printf '%s\n' "$@" | kv-queue add --lines q: >/dev/null; }
 
+# bats test_tags=quick
 @test "--arg replaces its placeholders once, or appends the job" {
 	add 'a b/c.tar.gz' d.e/f '{.}$(x).y'
 	run -0 kv-queue work --arg q: printf '%s|%s|%s\n' {} {.}.mp3 {/}
@@ -32,6 +34,7 @@ refused() {
 	assert_equal "$(kv-queue list q: | cut -f 2,3)" $'ready\t0'
 }
 
+# bats test_tags=quick
 @test "a placeholder in a script needs --embed, whatever runs it" {
 	add a
 	for shell in 'sh -c' '/bin/bash -euo pipefail -c' 'timeout 9 env A=1 dash -ec --' \
@@ -49,6 +52,7 @@ refused() {
 	assert_output '-c b'
 }
 
+# bats test_tags=quick
 @test "with --arg, -I names the only placeholder" {
 	add a.b
 	refused -I --arg q: sh -c 'echo "$1" {}' sh {}
@@ -107,6 +111,7 @@ accepted() {
 	accepted ssh -p
 }
 
+# bats test_tags=quick
 @test "a repetition in a regular expression is no placeholder" {
 	add a--b
 	assert_equal "$(kv-queue work q: sed -E 's/-{2}/x/')" axb
@@ -184,7 +189,6 @@ accepted() {
 # on_terminal SCRIPT
 on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 
-# bats test_tags=full
 @test "--progress leaves out the jobs that it cannot count" {
 	run -69 on_terminal 'kv-queue work --progress -t 0.3 -a unix:absent q: true'
 	assert_output --partial 'kv-queue: 0 done, 0 failed, in '
@@ -226,7 +230,6 @@ on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 	refute_output --partial running
 }
 
-# bats test_tags=full
 @test "--progress keeps a line up to date on a terminal, and ^C still gets the summary" {
 	add 0 600 600 600
 	run env --default-signal "$tests/terminal" 24 80 '1 done, 0 failed, 2 running, 1 left, ' $'\3' \
@@ -235,7 +238,6 @@ on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
 	assert_output --partial 'kv-queue: 1 done, 0 failed, 3 left'
 }
 
-# bats test_tags=full
 @test "--progress passes on all output, and draws its line only between lines" {
 	add 20000
 	run -0 "$tests/terminal" 24 80 never x kv-queue work --progress --arg q: seq 3>&-

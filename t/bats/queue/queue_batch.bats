@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-queue as a batch tool: results, time limits, groups, halt, cancel, add --new.
 # shellcheck disable=SC2016,SC2030,SC2031 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -29,6 +30,7 @@ worker() {
 
 exists() { kv-get "$1" >/dev/null; }
 
+# bats test_tags=quick
 @test "a success and a dead letter each get one result, and output is passed on" {
 	printf 'q:%s\t%s\n' a 0 b 3 | kv-set --bulk
 	run -1 --separate-stderr kv-queue work --arg --tries 2 --backoff 0 --results done: q: \
@@ -174,7 +176,6 @@ exists() { kv-get "$1" >/dev/null; }
 	head -c 65536 job | kv-queue add --new --results done: q: - | grep -q q:
 }
 
-# bats test_tags=full
 @test "what a stalled reader has left in the pipe is in the result" {
 	kv-set q:a x
 	kv-queue work --results done: q: sh -c 'sleep 600 3>&- & echo $! >daemon; head -c 120000 /dev/zero; echo end; echo >held' 3>&- |
@@ -189,7 +190,6 @@ exists() { kv-get "$1" >/dev/null; }
 	has done:a '.stdout | endswith("end\n")'
 }
 
-# bats test_tags=full
 @test "a stopped job runs out of time, and not out of its lease" {
 	kv-set q:a x
 	run -1 kv-queue work --lease 3 --time-limit 4 --tries 1 --results done: q: sh -c 'kill -STOP $$'
@@ -212,7 +212,6 @@ exists() { kv-get "$1" >/dev/null; }
 	has done:b '.stdout == "own\n"'
 }
 
-# bats test_tags=full
 @test "the lease is renewed while the output waits for its reader" {
 	kv-set q:a x
 	(kv-queue work --lease 1 --group q: head -c 1000000 /dev/zero; echo $? >status) 3>&- |
@@ -242,7 +241,6 @@ exists() { kv-get "$1" >/dev/null; }
 	has done:b '.status == 0'
 }
 
-# bats test_tags=full
 @test "a job that ignores SIGTERM is killed after its time limit" {
 	kv-set q:a x
 	run -1 timeout 120 kv-queue work --time-limit 1 --tries 1 --results done: q: \
@@ -263,7 +261,6 @@ exists() { kv-get "$1" >/dev/null; }
 	assert_equal "$(sort -k 2 out)" "$(seq -f ' 300000 %g' 8)"
 }
 
-# bats test_tags=full
 @test "--group needs little memory for much output, and fails without a spool" {
 	kv-set q:a x
 	TMPDIR=$PWD/missing run kv-queue work --tries 1 --group q: head -c 1000000 /dev/zero
@@ -334,6 +331,7 @@ exists() { kv-get "$1" >/dev/null; }
 	run -1 kv-queue list q:
 }
 
+# bats test_tags=quick
 @test "a job that fails after it was cancelled is not retried" {
 	kv-set q:a x
 	run -0 kv-queue work --halt --backoff 1h q: sh -c 'kv-queue cancel q: q:a; exit 3'
@@ -341,7 +339,6 @@ exists() { kv-get "$1" >/dev/null; }
 	run -1 kv-queue list q:
 }
 
-# bats test_tags=full
 @test "a job that deletes its own key is not stopped, until it is cancelled" {
 	kv-set q:a x
 	worker --lease 3 q: sh -c 'kv-del q:a; echo >held; read -r _ <go; echo >held; exec sleep 600'
@@ -821,7 +818,6 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 	assert_equal "$(jq -c '[.count, .items[].key]' <<<"${lines[1]}")" '[1,"failed:1"]'
 }
 
-# bats test_tags=full
 @test "a leader that returns reports a death that another leader has found" {
 	unset KV_DIR
 	start_cluster 3

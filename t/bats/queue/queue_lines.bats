@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-queue add --lines, and the backoff of workers.
 # shellcheck disable=SC2016 # for the shells that it starts
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -16,6 +17,7 @@ backs_off() {
 	talk '{"op":"locks"}' | jq -r '.items[].value' | grep -x "	[0-9]*	$1"
 }
 
+# bats test_tags=quick
 @test "lines become jobs in input order, between earlier and later ones" {
 	start_server
 	for last in '!first' name 9000000000000000; do
@@ -32,6 +34,7 @@ backs_off() {
 	done
 }
 
+# bats test_tags=quick
 @test "only --escapes decodes lines" {
 	start_server
 	printf '%s\n' 'a\nb' '' $'c\\\\\xff' | kv-queue add --lines --escapes q:
@@ -40,6 +43,7 @@ backs_off() {
 	printf 'a\nb|c\\\xff|d\\n|e\nf|' | cmp - got
 }
 
+# bats test_tags=quick
 @test "bad, excessive or empty input adds nothing" {
 	export KV_DIR=s
 	kv-queue add --lines q: </dev/null
@@ -51,6 +55,7 @@ backs_off() {
 	run -1 kv-get --prefix q:
 }
 
+# bats test_tags=quick
 @test "--delay and --ttl apply to every line" {
 	seq 3 | kv-queue add -d s --lines --delay 1h --ttl 2h late:
 	start_server
@@ -72,7 +77,6 @@ backs_off() {
 	[ "$(values q:)" = $'a\nb' ]
 }
 
-# bats test_tags=full
 @test "a push that is applied in steps returns its keys, through any node" {
 	script='for node in $(echo "$KV_ADDR" | tr , " "); do
 			seq 20000 | kv-queue add -t 60 -a "$node" --lines q:
@@ -90,7 +94,6 @@ backs_off() {
 	assert_output --partial 'at most 100000 at a time'
 }
 
-# bats test_tags=full
 @test "large pushes that run at once keep all their jobs" {
 	# shellcheck disable=SC2016
 	run -0 --separate-stderr kv-cluster run -- sh -c '

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-queue work and retry: many jobs share their syncs.
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # for its shells; the helper
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -32,6 +33,7 @@ attempts() {
 	kv-queue list q: | cut -f 1,3 | xargs
 }
 
+# bats test_tags=quick
 @test "the end of a job and the start of the next share a sync" {
 	start_server
 	numbered q: 40 | kv-set --bulk
@@ -43,7 +45,6 @@ attempts() {
 	assert_equal "$(kv-get -c -p dead:q:)" 40
 }
 
-# bats test_tags=full
 @test "retry and work share their syncs through each node of a Raft cluster" {
 	start_cluster 3
 	for node in n1 n2 n3; do
@@ -55,6 +56,7 @@ attempts() {
 	done
 }
 
+# bats test_tags=quick
 @test "a command starts when its attempt and the last job's end are durable" {
 	start_server
 	numbered q: 3 | kv-set --bulk
@@ -73,6 +75,7 @@ attempts() {
 	assert_equal "$(attempts)" 'q:0003 0'
 }
 
+# bats test_tags=quick
 @test "the last job ends while its worker waits for another" {
 	start_server
 	numbered q: 1 | kv-set --bulk
@@ -82,7 +85,6 @@ attempts() {
 	ended 0 $!
 }
 
-# bats test_tags=full
 @test "a job that was taken with a report that failed does not run" {
 	build_faulty_disk
 	on_disk disk start_server

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-queue in place of xargs: -I, list --values and wait.
 # shellcheck disable=SC2016,SC2154 # jobs for no shell; the helper sets $store
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -12,6 +13,7 @@ setup() {
 values() { kv-queue list --json --values "$1" | jq -r .value; }
 is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 
+# bats test_tags=quick
 @test "--lines takes backslashes literally" {
 	export KV_DIR=s
 	for line in '{"text":"a\nb"}' '{"text":"a \"b\""}' 'C:\temp\new'; do
@@ -22,6 +24,7 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	assert_equal "$(values meant:)$(cat err)" $'a\tb'
 }
 
+# bats test_tags=quick
 @test "-I puts the job into the arguments, without a shell" {
 	export KV_DIR=s
 	printf '%s\n' 'a b' '$(touch x); *' '{}' | kv-queue add --lines q:
@@ -31,6 +34,7 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	run -1 kv-queue list q:
 }
 
+# bats test_tags=quick
 @test "a job that cannot be an argument fails, and the others run" {
 	export KV_DIR=s
 	printf 'a\0b' | kv-queue add q: -
@@ -41,6 +45,7 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	assert_equal "$(kv-queue list dead: | wc -l)" 2
 }
 
+# bats test_tags=quick
 @test "a placeholder without --arg is refused, and so is -I without one" {
 	export KV_DIR=s
 	kv-queue add q: job
@@ -104,7 +109,6 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	assert_equal "$(cat seen)" 20
 }
 
-# bats test_tags=full
 @test "wait without a limit says once that there is no quorum, and goes on" {
 	run -0 kv-cluster run -- sh -ec '
 		kv-cluster down n2; kv-cluster down n3

@@ -1,4 +1,5 @@
 # near.bats - searching by the vectors that are stored with keys.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -42,6 +43,7 @@ circle() {
 			i, cos(i / 1000), sin(i / 1000) }' | kv-set --bulk -j
 }
 
+# bats test_tags=quick
 @test "vectors are ranked by cosine without a server" {
 	compass -d s
 	ranks_the_compass -d s
@@ -49,6 +51,7 @@ circle() {
 	assert_equal "$(jq -sc 'map(.score)' <<<"$output")" '[1,0.8,0,-1]'
 }
 
+# bats test_tags=quick
 @test "a server ranks vectors, also with --dims" {
 	start_server
 	compass
@@ -69,6 +72,7 @@ circle() {
 	done
 }
 
+# bats test_tags=quick
 @test "a masterless cluster ranks vectors" {
 	start_cluster 3 --mode masterless
 	await_info n1 protocol "$protocol"
@@ -101,6 +105,7 @@ circle() {
 	run -77 kv-search --like p:1
 }
 
+# bats test_tags=quick
 @test "a value that is not text is found by its vector" {
 	printf '\377\376' | kv-set -d s --vector east a:binary -
 	finds a:binary -d s --near east

@@ -1,6 +1,6 @@
 # search.bats - finding values by what is in them: kv-search, with a server and
 # without, and the same in both protocols.
-# bats file_tags=threads
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper
@@ -33,6 +33,7 @@ redis() {
 
 # ---- kv-search ----
 
+# bats test_tags=quick
 @test "all words must be there, the best comes first" {
 	three_documents -d s
 	run -0 kv-search -d s python programming
@@ -41,6 +42,7 @@ redis() {
 	[ "$(found -d s 'python programming')" = doc1 ]
 }
 
+# bats test_tags=quick
 @test "what nothing has exits 1 and prints nothing" {
 	three_documents -d s
 	run -1 kv-search -d s cobol
@@ -49,11 +51,13 @@ redis() {
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "--any is content with one word" {
 	three_documents -d s
 	[ "$(found -d s --any python programming)" = 'doc1 doc2 doc3' ]
 }
 
+# bats test_tags=quick
 @test "a query has OR, NOT, phrases, beginnings and brackets" {
 	three_documents -d s
 	[ "$(found -d s java OR learning)" = 'doc2 doc3' ]
@@ -66,12 +70,14 @@ redis() {
 	[ "$(found -d s -- -python)" = doc2 ]
 }
 
+# bats test_tags=quick
 @test "capitals and accents make no difference" {
 	kv-set -d s k 'Das Café in Łódź'
 	[ "$(found -d s cafe)" = k ]
 	[ "$(found -d s CAFÉ)" = k ]
 }
 
+# bats test_tags=quick
 @test "--fuzzy forgives a typo, which a terminal is told of" {
 	three_documents -d s
 	run -1 kv-search -d s pyhton
@@ -83,6 +89,7 @@ redis() {
 	refute_output --partial kv-search:
 }
 
+# bats test_tags=quick
 @test "--limit and --offset choose a page, --count counts all" {
 	seq 100 | sed 's/.*/k&\tword/' | kv-set -d s --bulk
 	[ "$(kv-search -d s word | wc -l)" -eq 100 ]
@@ -96,6 +103,7 @@ redis() {
 	assert_output 0
 }
 
+# bats test_tags=quick
 @test "--prefix looks at some keys only" {
 	printf '%s\t%s\n' a:1 word b:1 word b:2 word | kv-set -d s --bulk
 	[ "$(found_tied -d s -p b: word)" = 'b:1 b:2' ]
@@ -255,7 +263,6 @@ redis() {
 	jq -se '[.[3].results[].key] == ["doc1", "doc3"]' answers
 }
 
-# bats test_tags=full
 @test "JSON: what a search does not take is refused" {
 	start_server
 	three_documents
@@ -374,7 +381,6 @@ redis() {
 	[ "$(server_info search_left_out)" = 1 ]
 }
 
-# bats test_tags=full
 @test "a search in the middle of a load is answered" {
 	start_server
 	numbers 300000 | kv-set --bulk --chunk 1000 3>&- &
@@ -387,7 +393,6 @@ redis() {
 }
 
 # Reading takes 100 times as long as what the others ask for.
-# bats test_tags=full
 @test "a first search that has to read much keeps nobody else waiting" {
 	start_server --search none
 	numbers 700000 | kv-set --bulk --chunk 1000
@@ -418,7 +423,6 @@ redis() {
 	[ "$(redis-cli -p "${ports[n2]}" kv.search number total)" = 3 ]
 }
 
-# bats test_tags=full
 @test "a node of a cluster answers from its own index, as soon as it knows enough" {
 	load ../support/cluster
 	plan_cluster 3

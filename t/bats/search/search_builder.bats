@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # One reader of a directory builds the index; see search/build_flag.c.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -43,6 +44,7 @@ begin_waiting_search() {
 	eventually awaits_reply "$searcher"
 }
 
+# bats test_tags=quick
 @test "a search waits for the builder and uses its index, but a writer does not wait" {
 	cp -a s copy
 	kv-search -d copy -c row
@@ -57,6 +59,7 @@ begin_waiting_search() {
 	assert_equal "$(index_files)" "$before"
 }
 
+# bats test_tags=quick
 @test "a search builds the index itself if the builder is killed" {
 	other_builder busy
 	touch s/search.0000000000000001.tmp
@@ -75,6 +78,7 @@ begin_waiting_search() {
 	assert_output 1500
 }
 
+# bats test_tags=quick
 @test "a search builds the index itself after its timeout" {
 	other_builder busy
 	run -0 timeout 120 kv-search -t 0.05 -c row

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # A filter on a large directory reads the log until its members have an index,
 # and prints as it goes.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -92,6 +93,7 @@ index_files() { find s -name 'search.*' | sort; }
 	questions | diff answers -
 }
 
+# bats test_tags=quick
 @test "an import leaves what the first filter needs" {
 	kv-get --dump | kv-set -d copy --bulk
 	before=$(stat -c %i copy/kv.live)
@@ -122,6 +124,7 @@ index_files() { find s -name 'search.*' | sort; }
 	streams | diff direct -
 }
 
+# bats test_tags=quick
 @test "a value that cannot be compared fails a stream that reaches it" {
 	kv-set o:2 '{"n":"three"}'
 	run -0 kv-search -w 'n>=0' -p o: -n 2
@@ -165,7 +168,6 @@ index_files() { find s -name 'search.*' | sort; }
 	done
 }
 
-# bats test_tags=full
 @test "a first filter holds neither the keys nor the matches in memory" {
 	! sanitized || skip 'a sanitizer needs more memory'
 	export KV_DIR=large

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-search gives the answer that was meant, or none.
 # shellcheck disable=SC2016 # dollars are a currency
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -33,6 +34,7 @@ texts() {
 		kv-set --bulk --json --replace o:
 }
 
+# bats test_tags=quick
 @test "every option refuses a misspelt member, and names the nearest" {
 	hint="has the member 'totl'; did you mean 'total'?"
 	refuses "$hint" --field totl 120
@@ -51,6 +53,7 @@ texts() {
 	refuses "'user' has only objects" --sort user
 }
 
+# bats test_tags=quick
 @test "an absent member is no error in a condition, or without matches" {
 	prints 'o:1 o:2 o:3' -w '!deleted'
 	prints 'o:1 o:2 o:3' -w '!"totl"'
@@ -63,6 +66,7 @@ texts() {
 	assert_output ''
 }
 
+# bats test_tags=quick
 @test "a numeral in a string is a number" {
 	prints 'o:1' -w 'price>100'
 	prints 'o:1' -w price=120.5
@@ -160,6 +164,7 @@ texts() {
 	prints 'o:1 o:3' -w 'x>=M'
 }
 
+# bats test_tags=quick
 @test "a comparison as the query of a count or a field is refused" {
 	run -2 kv-search --field total '>70'
 	assert_output --partial --where
@@ -340,7 +345,6 @@ check_notations() {
 	python3 "$tests/sheet_model.py" 1
 }
 
-# bats test_tags=full
 @test "and from more seeds, and both kinds of cluster" {
 	python3 "$tests/sheet_model.py" 2 3 4
 	in_ceph && skip 'these are clusters without Ceph'

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-search's summaries, patterns and --columns '*'.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -41,23 +42,28 @@ check_summaries() {
 	assert_equal "$(kv-search -w 'item~[Oo]ak *' -w 'city!~Z?rich' --columns id)" 1
 }
 
+# bats test_tags=quick
 @test "summaries, patterns and all columns in a directory" { check_summaries; }
 
+# bats test_tags=quick
 @test "summaries, patterns and all columns on a server" {
 	on_server
 	check_summaries
 }
 
+# bats test_tags=quick
 @test "summaries, patterns and all columns in a Raft cluster" {
 	on_raft
 	check_summaries
 }
 
+# bats test_tags=quick
 @test "summaries, patterns and all columns in a masterless cluster" {
 	on_masterless
 	check_summaries
 }
 
+# bats test_tags=quick
 @test "both protocols return rows" {
 	on_server
 	orders
@@ -69,6 +75,7 @@ check_summaries() {
 	assert_output --partial '"ok":false'
 }
 
+# bats test_tags=quick
 @test "a doubtful summary is refused" {
 	orders
 	kv-set odd '{"total":"1,200.00","day":"31/01/2026"}'

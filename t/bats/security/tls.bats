@@ -1,4 +1,5 @@
 # tls.bats - connections that are encrypted.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -19,7 +20,6 @@ await_log() {
 	eventually grep -q "$1" s.log
 }
 
-# bats test_tags=full
 @test "every program works over TLS, by a number and by a name" {
 	start_encrypted
 	kv-set colour blue
@@ -37,13 +37,13 @@ await_log() {
 	[ "$(kv-get --count)" -gt 1000 ]
 }
 
+# bats test_tags=quick
 @test "the same port takes connections that are not encrypted" {
 	start_encrypted
 	kv-set -a "127.0.0.1:$port" colour blue
 	[ "$(kv-get colour)" = blue ]
 }
 
-# bats test_tags=full
 @test "large values come through whole, in both directions" {
 	start_encrypted
 	head -c 40000000 /dev/urandom | base64 -w 0 >large
@@ -61,6 +61,7 @@ await_log() {
 	[ "$answers" -eq "$requests" ]
 }
 
+# bats test_tags=quick
 @test "a certificate for another name is refused" {
 	"$tests/certificate" other ca DNS:db.example,IP:127.0.0.2
 	start_server --tls-cert other.pem --tls-key other.key
@@ -70,6 +71,7 @@ await_log() {
 	done
 }
 
+# bats test_tags=quick
 @test "KV_CA may hold an intermediate CA, which vouches only for its own" {
 	for name in middle other; do
 		openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
@@ -125,13 +127,13 @@ await_log() {
 	assert_output --partial 'is TLS enabled on the server'
 }
 
+# bats test_tags=quick
 @test "tls: stands before all addresses or none" {
 	run -2 kv-get -a tls:a:1,b:2 colour
 	assert_output --partial "'b:2'"
 	run -2 kv-get -a tls:a colour
 }
 
-# bats test_tags=full
 @test "other machines have to encrypt, unless --allow-plain" {
 	need_own_network
 	"$tests/certificate" far ca IP:10.0.0.1
@@ -191,7 +193,6 @@ await_log() {
 	run -2 kv-serve -d s --port 0 --tls-cert server.pem
 }
 
-# bats test_tags=full
 @test "a handshake that is left half-done ends like a request" {
 	start_encrypted --stall-timeout 3
 	# One that is done may be silent for ever.
@@ -241,7 +242,6 @@ await_log() {
 	KV_CA=server.key run ! kv-cluster status -a "tls:127.0.0.1:${ports[n1]}"
 }
 
-# bats test_tags=full
 @test "kv-cluster add speaks TLS with the new node as well" {
 	load ../support/cluster
 	plan_cluster 2
@@ -262,7 +262,6 @@ await_log() {
 	assert_output 'n2 added'
 }
 
-# bats test_tags=full
 @test "nodes on different machines encrypt what they say to each other" {
 	need_own_network
 	load ../support/cluster
@@ -314,7 +313,6 @@ await_log() {
 	done
 }
 
-# bats test_tags=full
 @test "redis-cli and redis-benchmark speak TLS with it" {
 	start_encrypted
 	redis() {

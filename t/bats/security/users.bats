@@ -1,5 +1,5 @@
 # users.bats - who may do what, and how a server learns who asks.
-# bats file_tags=threads
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper
@@ -28,6 +28,7 @@ start_guarded() {
 	start_server --users users
 }
 
+# bats test_tags=quick
 @test "a user may do what the file says, and is told what not" {
 	start_guarded
 	kv-set config:x 1
@@ -41,6 +42,7 @@ start_guarded() {
 	[ "$(as root kv-get config:x)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "a missing right names the key and its database as the user does" {
 	start_guarded
 	for command in 'kv-set app:x 1' 'kv-get app:x' 'kv-del app:x' 'kv-watch --once app:x' \
@@ -53,6 +55,7 @@ start_guarded() {
 	assert_output --partial " 'app:' in database 3"
 }
 
+# bats test_tags=quick
 @test "a rename needs the rights to read and write the old name, and write the new" {
 	add_user drop w:drop: rw:app:
 	start_guarded
@@ -68,6 +71,7 @@ start_guarded() {
 	assert_equal "$(kv-get -k -p '')" $'app:old:x\nconfig:x\ndrop:x'
 }
 
+# bats test_tags=quick
 @test "deleting a listed key with spaces needs no right to read" {
 	add_user drop w:drop:
 	start_guarded
@@ -116,6 +120,7 @@ start_guarded() {
 	kv-get large >/dev/null
 }
 
+# bats test_tags=quick
 @test "a restore over keys names the right that it lacks" {
 	add_user writer rw:
 	start_guarded
@@ -155,7 +160,6 @@ start_guarded() {
 	assert_equal "$(kv-get app:x)" 3
 }
 
-# bats test_tags=full
 @test "a filter that runs out of memory names no key, and spares other searches" {
 	! sanitized || skip 'a sanitizer has its own allocator'
 	add_user deploy rw:app:
@@ -288,7 +292,6 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	assert_output --partial 'chmod 600'
 }
 
-# bats test_tags=full
 @test "wrong tokens are counted and logged, but not what they are" {
 	start_guarded
 	head -c 32 /dev/urandom | base64 >wrong.token
@@ -435,7 +438,6 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	run ! grep warning c.log d.log
 }
 
-# bats test_tags=full
 @test "other machines are refused without --users or --allow-anyone" {
 	need_own_network
 	cat >script <<-'EOT'
@@ -456,7 +458,6 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	assert_line '{"ok":true}'
 }
 
-# bats test_tags=full
 @test "without a token nobody holds up the requests of others" {
 	add_user deploy rw:
 	"$tests/certificate" ca
@@ -489,7 +490,6 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 		"$tests/socket" talk "127.0.0.1:$port" | grep -q '^-ERR Protocol error'
 }
 
-# bats test_tags=full
 @test "a connection that does not log in is closed, and one that did may be silent" {
 	add_user deploy rw:
 	start_server --users users --stall-timeout 3
@@ -510,7 +510,6 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	[ "$answer" = '{"ok":true}' ]
 }
 
-# bats test_tags=full
 @test "a token goes to another machine only encrypted" {
 	need_own_network
 	add_user deploy rw:
@@ -543,7 +542,6 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	assert_line 'encrypted 0'
 }
 
-# bats test_tags=full
 @test "kv-bench gives its token as well" {
 	add_user bench rw: admin
 	start_server --users users
@@ -552,7 +550,6 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	[ "$(kv-get --count)" -gt 0 ]
 }
 
-# bats test_tags=full
 @test "what a node hands on, or waits with, has the same rights: in both modes" {
 	load ../support/cluster
 	add_user deploy rw:app: r:config:

@@ -1,5 +1,6 @@
 # badinput.bats - what a server is told by the careless and the hostile. After
 # each of them it still serves.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -21,6 +22,7 @@ refuses() {
 	assert_equal "$(kv-get --count)" 1
 }
 
+# bats test_tags=quick
 @test "malformed JSON is refused" {
 	refuses BADREQUEST '{"op":"get","key":"a"'
 	refuses BADREQUEST '{"op":"get" "key":"a"}'
@@ -34,6 +36,7 @@ refuses() {
 	refuses BADREQUEST '{"op":"get","key":"\ud800"}'
 }
 
+# bats test_tags=quick
 @test "JSON that is no request is refused" {
 	refuses BADREQUEST '[]'
 	refuses BADREQUEST '"ping"'
@@ -42,7 +45,6 @@ refuses() {
 	refuses BADREQUEST '{}'
 }
 
-# bats test_tags=full
 @test "wrong types are refused" {
 	refuses BADREQUEST '{"op":1}'
 	refuses BADREQUEST '{"op":"get","key":1}'
@@ -73,7 +75,6 @@ refuses() {
 	refuses BADREQUEST '{"op":"bulk_set","items":[{"key":"a"}]}'
 }
 
-# bats test_tags=full
 @test "unknown operations and fields are refused" {
 	refuses BADREQUEST '{"op":"frobnicate"}'
 	refuses BADREQUEST '{"op":"GET","key":"a"}'
@@ -91,7 +92,6 @@ refuses() {
 	refuses BADREQUEST '{"op":"set","key":"a","value":"1","ttl":1e300}'
 }
 
-# bats test_tags=full
 @test "a NUL escape is refused, naming the field for bytes" {
 	refuses BADREQUEST '{"op":"set","key":"a","value":"x\u0000y"}'
 	assert_equal "$(head -n 1 answers | grep -c value64)" 1
@@ -107,7 +107,6 @@ refuses() {
 	refuses BADREQUEST $'{"op":"set","key":"\xe2\x82","value":"1"}'
 }
 
-# bats test_tags=full
 @test "bad base64 is refused" {
 	refuses BADREQUEST '{"op":"get","key64":"YQ"}'
 	refuses BADREQUEST '{"op":"get","key64":"Y?=="}'
@@ -120,7 +119,6 @@ refuses() {
 	refuses BADREQUEST $'{"op":"set","key":"a","value":"x\x01y"}'
 }
 
-# bats test_tags=full
 @test "deep nesting is refused" {
 	deep=$(head -c 100000 /dev/zero | tr '\0' '[')
 	refuses BADREQUEST "{\"op\":$deep"
@@ -156,7 +154,6 @@ refuses() {
 	[ "$(jq -rc '.error // .count' answers | xargs)" = 'TOOBIG 1' ]
 }
 
-# bats test_tags=full
 @test "an over-long line is skipped, and the connection goes on" {
 	restart_server --max-line 4096
 	line=$(head -c 100000 /dev/zero | tr '\0' 1)
@@ -203,7 +200,6 @@ refuses() {
 	reap $holder || true
 }
 
-# bats test_tags=full
 @test "a client that never reads is held back, not buffered for" {
 	! sanitized || skip "a sanitizer needs memory of its own"
 	head -c 1000000 /dev/zero | tr '\0' v | kv-set big -
@@ -225,7 +221,6 @@ refuses() {
 	[ "$(tail -n 1 flooded)" -eq "$asked" ]
 }
 
-# bats test_tags=full
 @test "a client that only sends comes to a halt, others do not" {
 	printf '{"op":"get","key":"here"}\n' |
 		"$tests/socket" flood "$KV_ADDR" 200000000 >flooded 3>&- &
@@ -241,7 +236,6 @@ refuses() {
 	[ "$(tail -n 1 flooded)" -eq "$(head -n 1 flooded | cut -d ' ' -f 2)" ]
 }
 
-# bats test_tags=full
 @test "10,000 connections opened and dropped leave nothing behind" {
 	files=(/proc/"$server"/fd/*)
 	before=${#files[@]}
@@ -258,7 +252,6 @@ refuses() {
 	until [ "$(server_info connections)" -eq 1 ]; do check_deadline; done
 }
 
-# bats test_tags=full
 @test "one connection too many is told so" {
 	restart_server --max-clients 2
 	mkfifo held1 held2
@@ -284,7 +277,6 @@ refuses() {
 	run -1 kv-get a
 }
 
-# bats test_tags=full
 @test "random bytes are answered or dropped, and harm nothing" {
 	for seed in 1 2 3 4 5 6 7 8; do
 		python3 -c "

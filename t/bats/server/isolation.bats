@@ -1,5 +1,6 @@
 # isolation.bats - no reader ever sees half of a bulk write. The keys have
 # a tag, so that this holds in Ceph as well.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -34,7 +35,6 @@ load_generations() {
 	reap $loader
 }
 
-# bats test_tags=full
 @test "an mget in the middle of bulks sees one generation" {
 	# So many are applied in steps.
 	seq 1 9000 | sed 's/.*/{key}&\t1/' | kv-set --bulk
@@ -53,6 +53,7 @@ load_generations() {
 	[ "$(sort -u lengths)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "a reader finds all keys of a bulk from the moment that it finds one" {
 	{
 		numbers 20000 | sed 's/key/{&}/' | kv-set --bulk
@@ -69,6 +70,7 @@ load_generations() {
 	run -1 grep -vxE '0|20000' counts
 }
 
+# bats test_tags=quick
 @test "a deleted prefix goes at once" {
 	numbers 20000 | sed 's/key/{&}/' | kv-set --bulk
 	kv-del -f --prefix '{key}' 3>&- &
@@ -83,7 +85,6 @@ load_generations() {
 	run -1 grep -vxE '0|20000' counts
 }
 
-# bats test_tags=full
 @test "many pages of a scan belong to one moment" {
 	head -c 1500 /dev/zero | tr '\0' x >long
 	seq 1 5000 | sed "s/.*/{key}&\t1 $(cat long)/" | kv-set --bulk

@@ -1,4 +1,5 @@
 # metrics.bats - what a monitor is told over HTTP, and what it is not.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -36,7 +37,6 @@ value() {
 	[ "$(comm -23 wanted families)" = '' ]
 }
 
-# bats test_tags=full
 @test "requests and syncs are timed" {
 	start_server
 	kv-set a 1
@@ -59,6 +59,7 @@ redis.Redis(port=$port).set('b', 1)"
 }
 
 # shellcheck disable=SC2016 # for the shell that it starts
+# bats test_tags=quick
 @test "the metrics of cluster nodes have HELP lines" {
 	for mode in raft masterless; do
 		kv-cluster run --mode $mode -- sh -c \
@@ -67,6 +68,7 @@ redis.Redis(port=$port).set('b', 1)"
 	done
 }
 
+# bats test_tags=quick
 @test "a WATCH through a follower is timed as WATCH on the leader" {
 	load ../support/cluster
 	start_cluster 2
@@ -124,7 +126,6 @@ status_for() {
 	done
 }
 
-# bats test_tags=full
 @test "other requests over HTTP get no answer" {
 	start_server
 	for first in 'GET / HTTP/1.1' 'GET /metrics/ HTTP/1.1' 'GET /metrics' \
@@ -156,7 +157,6 @@ status_for() {
 		"$tests/socket" drip "127.0.0.1:$port" 0.3)" = 'HTTP/1.1 200 OK' ]
 }
 
-# bats test_tags=full
 @test "a node without a majority is alive, but not ready" {
 	load ../support/cluster
 	start_cluster 3 --election-timeout 2000
@@ -209,7 +209,6 @@ slow_disk() {
 	export LD_PRELOAD=$PWD/disk.so
 }
 
-# bats test_tags=full
 @test "slow requests are logged, with what they waited for and not what they hold" {
 	slow_disk
 	start_server --slow-ms 1000
@@ -226,6 +225,7 @@ slow_disk() {
 	refute_output --partial ' get '
 }
 
+# bats test_tags=quick
 @test "waiting for a job is not logged as slow" {
 	start_server --slow-ms 0
 	talk '{"op":"take","prefix":"q:","value":"me","ttl":9,"wait_ms":5}'
@@ -241,7 +241,6 @@ logs_write() {
 	grep -q "$2" "$1.log"
 }
 
-# bats test_tags=full
 @test "a slow request in a cluster waits for a majority, or for the leader" {
 	load ../support/cluster
 	start_cluster 3 --slow-ms 0 --election-timeout 2000

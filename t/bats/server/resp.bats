@@ -1,6 +1,6 @@
 # resp.bats - the protocol of Redis, with the programs that Redis's users have.
 # shellcheck disable=SC2016 # the dollars are those of RESP
-# bats file_tags=threads
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper
@@ -19,6 +19,7 @@ answers() {
 		tr '\n' '|' | tr -d '\r'
 }
 
+# bats test_tags=quick
 @test "redis-cli works over TCP and over the Unix socket" {
 	[ "$(redis set greeting 'hello world')" = OK ]
 	[ "$(redis get greeting)" = 'hello world' ]
@@ -28,6 +29,7 @@ answers() {
 	assert_output --partial "ERR unknown command 'geopos'"
 }
 
+# bats test_tags=quick
 @test "redis-cli finds its way around" {
 	redis mset a 1 b 2 c 3 >/dev/null
 	[ "$(redis dbsize)" = 3 ]
@@ -42,6 +44,7 @@ answers() {
 	[ "$(redis get pipe)" = ok ]
 }
 
+# bats test_tags=quick
 @test "a client that selects a database out of range reaches nothing" {
 	refused='-NOPERM this connection selected a database that does not'
 	redis set kept 1 >/dev/null
@@ -57,7 +60,6 @@ answers() {
 		'+OK|$1|1|' ]
 }
 
-# bats test_tags=full
 @test "phpredis, which reconnects by itself, does not flush database 0 for 16" {
 	php -r 'exit(class_exists("Redis") ? 0 : 1);' 2>/dev/null ||
 		skip "php-redis is not installed"
@@ -79,6 +81,7 @@ answers() {
 	[ "$(redis dbsize)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "redis-benchmark runs its tests of strings" {
 	redis-benchmark -p "$port" -t ping,set,get,incr,mset -n 2000 -c 20 \
 		-P 8 -r 1000 -d 100 --csv >report
@@ -87,7 +90,6 @@ answers() {
 	[ "$(redis dbsize)" -gt 500 ]
 }
 
-# bats test_tags=full
 @test "the first byte chooses the protocol" {
 	[ "$(answers 'SET a 1' 'GET a')" = '+OK|$1|1|' ]
 	[ "$(talk '{"op":"get","key":"a"}' | jq -r .value)" = 1 ]
@@ -180,6 +182,7 @@ answers() {
 	[ "$(redis set version HTTP/1.1)" = OK ]
 }
 
+# bats test_tags=quick
 @test "connections can be named, listed and closed" {
 	mkfifo to
 	redis <to >answer &
@@ -201,7 +204,6 @@ answers() {
 	redis client list | grep -q " laddr=127.0.0.1:$port .* cmd=client|list "
 }
 
-# bats test_tags=full
 @test "limits are answered by errors" {
 	head -c 65537 /dev/zero | tr '\0' k >key
 	head -c 67108865 /dev/zero | tr '\0' v >value
@@ -243,7 +245,6 @@ answers() {
 	assert_output --partial "can't set immutable config"
 }
 
-# bats test_tags=full
 @test "a caching client whose write fails to sync flushes its cache" {
 	[ -z "${KV_TEST_POOL:-}" ] || skip 'a front end has no disk'
 	load ../support/faulty_disk

@@ -1,17 +1,19 @@
 # serve.bats - how a server starts, runs and ends.
-# bats file_tags=threads
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
+# bats test_tags=quick
 @test "port 0 picks a free port and says which on standard error" {
 	start_server
 	grep -q "listening on 127.0.0.1:$port and " s.log
 	[ "$(kv-get -a "127.0.0.1:$port" --count)" -eq 0 ]
 }
 
+# bats test_tags=quick
 @test "the Unix socket is kv.sock in the store, unless --socket says else" {
 	start_server
 	[ -S s/kv.sock ]
@@ -23,6 +25,7 @@ setup() {
 	[ "$(kv-get -d s a)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "SIGTERM and SIGINT end it well and take the socket away" {
 	for signal in TERM INT; do
 		start_server
@@ -34,6 +37,7 @@ setup() {
 	[ "$(kv-get -d s a)" = INT ]
 }
 
+# bats test_tags=quick
 @test "SIGTERM answers what was taken" {
 	start_server
 	numbers 50000 | kv-set --bulk 3>&- &
@@ -51,6 +55,7 @@ setup() {
 	fi
 }
 
+# bats test_tags=quick
 @test "SIGHUP and SIGPIPE do no harm" {
 	start_server
 	kv-set a 1
@@ -60,6 +65,7 @@ setup() {
 	stop_server
 }
 
+# bats test_tags=quick
 @test "-b returns when the server is ready, and leaves its pid and a log" {
 	run -0 kv-serve -b -d s --port 0 3>&-
 	servers+=("$(cat s/kv-serve.pid)")
@@ -74,6 +80,7 @@ setup() {
 	[ "$(kv-get -d s a)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "--host and --pid-file say where it listens, and where its number stands" {
 	run -0 kv-serve -b -d s --host 127.0.0.2 --port 0 --pid-file here 3>&-
 	servers+=("$(cat here)")
@@ -249,7 +256,6 @@ long_line() {
 	)
 }
 
-# bats test_tags=full
 @test "-b returns only when the log has the startup messages" {
 	strace -o /dev/null true || skip 'strace cannot run'
 	ASAN_OPTIONS=detect_leaks=0 strace -f -o /dev/null -e trace=write \

@@ -1,5 +1,6 @@
 # sets.bats - sets and sorted sets, where t/redis/differential cannot compare
 # them with Redis: long replies, random picks, limits and stated differences.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -20,6 +21,7 @@ fill_set() {
 	seq "$2" | xargs -n 4000 redis-cli -p "$port" sadd "$1" >/dev/null
 }
 
+# bats test_tags=quick
 @test "ranges that take several steps are complete in both directions" {
 	start_server
 	fill_zset z 9000
@@ -31,6 +33,7 @@ fill_set() {
 	diff <(seq 9000) <(redis smembers s | sort -n)
 }
 
+# bats test_tags=quick
 @test "ranks and counts are right after a mass delete" {
 	start_server
 	fill_zset z 9000
@@ -43,6 +46,7 @@ fill_set() {
 	[ "$(redis exists z)" = 0 ]
 }
 
+# bats test_tags=quick
 @test "SPOP removes exactly the members that it returns" {
 	start_server
 	fill_set s 3000
@@ -79,7 +83,6 @@ fill_set() {
 	[ "$(redis zrangebylex z "[${prefix}b" "[${prefix}b")" = "${prefix}b" ]
 }
 
-# bats test_tags=full
 @test "a pop whose reply would be too large loses nothing" {
 	start_server --max-memory 256M
 	for i in {1..40}; do

@@ -1,4 +1,5 @@
 # threads.bats - a server with several event loops is one server.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -37,7 +38,6 @@ two_loops() {
 	connect b
 }
 
-# bats test_tags=full
 @test "connections are dealt out evenly, TCP and Unix together" {
 	start_server --threads 3
 	for i in 1 2 3 4; do
@@ -56,6 +56,7 @@ two_loops() {
 	[ "$(info_member threads "$info")" -eq 3 ]
 }
 
+# bats test_tags=quick
 @test "what one loop writes all read" {
 	two_loops
 	for i in $(seq 50); do
@@ -66,6 +67,7 @@ two_loops() {
 	done
 }
 
+# bats test_tags=quick
 @test "counting on all loops loses no count" {
 	start_server --threads 3
 	redis-benchmark -p "$port" -c 12 -n 12000 -P 4 -q incr counter >report
@@ -120,7 +122,6 @@ two_loops() {
 	[ "$(redis-cli -p "$port" client list | wc -l)" -eq 2 ]
 }
 
-# bats test_tags=full
 @test "--max-clients counts the connections of all loops" {
 	two_loops --max-clients 3
 	connect c
@@ -145,7 +146,6 @@ two_loops() {
 	[ "$(redis-cli -p "$port" config get io-threads | tail -n 1)" = 2 ]
 }
 
-# bats test_tags=full
 @test "every way to sync serves several loops, and loses nothing" {
 	for mode in never always auto; do
 		start_server --threads 3 --sync-thread $mode
@@ -161,7 +161,6 @@ two_loops() {
 	done
 }
 
-# bats test_tags=full
 @test "syncs that fail under several loops lose nothing" {
 	start_server --threads 3 --debug-rate 50 --debug-seed 7
 	for i in 1 2 3 4 5 6; do
@@ -189,7 +188,6 @@ two_loops() {
 		$(($(kv-get -d s --prefix b: --count) - 1)) ]
 }
 
-# bats test_tags=full
 @test "a peer on another loop that takes no replies does not keep the server" {
 	two_loops
 	head -c 1000000 /dev/zero | tr '\0' x | kv-set --timeout 120 big -
@@ -234,7 +232,6 @@ warm_up() {
 	"$tests/lookups" "$port"
 }
 
-# bats test_tags=full
 @test "one loop answers the same lookups" {
 	start_server --threads 1
 	warm_up

@@ -1,5 +1,5 @@
 # follow.bats - kv-watch on one server.
-# bats file_tags=threads
+# bats file_tags=full,threads
 
 setup() {
 	load ../support/helper
@@ -55,6 +55,7 @@ clean_up() {
 	done
 }
 
+# bats test_tags=quick
 @test "a follower is shown what there is, and then each change" {
 	start_server
 	kv-set app:a 1
@@ -75,6 +76,7 @@ clean_up() {
 	expect $'10+\tdel\tapp:b' $'10\tdel\tapp:d'
 }
 
+# bats test_tags=quick
 @test "an empty store is followed, too" {
 	start_server
 	follow
@@ -83,7 +85,6 @@ clean_up() {
 	expect $'1\tset\ta\t1'
 }
 
-# bats test_tags=full
 @test "a follower that begins while others write gets all of it" {
 	start_server
 	numbers 3000 | kv-set --bulk
@@ -99,6 +100,7 @@ clean_up() {
 	wait "$writer" || true
 }
 
+# bats test_tags=quick
 @test "it goes on behind a position, or now, and ends after so many changes" {
 	start_server
 	for i in 1 2 3 4; do
@@ -116,6 +118,7 @@ clean_up() {
 	assert_output --partial "invalid change stream position 'yesterday'"
 }
 
+# bats test_tags=quick
 @test "as JSON each change has a cursor, with which one can go on" {
 	start_server
 	kv-set a 1
@@ -165,7 +168,6 @@ clean_up() {
 	grep -q $'set\ta\t1' changes
 }
 
-# bats test_tags=full
 @test "a server that hangs is given up, and the status says so" {
 	start_server
 	follow --timeout 3
@@ -197,7 +199,6 @@ clean_up() {
 		$'4\tset\tl\t2' $'5\tset\tk\t3' $'6\tset\tl\t3'
 }
 
-# bats test_tags=full
 @test "when the server does not come back, it ends with 69" {
 	start_server
 	follow --timeout 3
@@ -224,7 +225,6 @@ clean_up() {
 	fail "the server still knows everything"
 }
 
-# bats test_tags=full
 @test "a history of so many bytes is kept" {
 	start_server --history 100000000
 	kv-set first 1
@@ -247,7 +247,6 @@ clean_up() {
 	dump | sort | cmp - followed
 }
 
-# bats test_tags=full
 @test "a slow follower costs the server no memory, and misses nothing" {
 	sanitized && skip "the sanitizer needs memory"
 	start_server --history 1000000000 --search none
@@ -287,7 +286,6 @@ clean_up() {
 	KV_ADDR=127.0.0.1:$port run -77 kv-watch
 }
 
-# bats test_tags=full
 @test "a follower hears now and then how far things are" {
 	start_server
 	follow --prefix app:
@@ -297,7 +295,6 @@ clean_up() {
 	expect $'2\tat'
 }
 
-# bats test_tags=full
 @test "a refusal is reported although the last try times out" {
 	run -69 python3 -c 'if True:
 		import select, socket, subprocess, sys
@@ -321,7 +318,6 @@ clean_up() {
 	[ "$(jq -r .error answer)" = USAGE ]
 }
 
-# bats test_tags=full
 @test "a client of Redis that has missed changes is disconnected" {
 	start_server --history 0
 	coproc nc -U s/kv.sock
@@ -424,7 +420,6 @@ clean_up() {
 	assert_output --partial 'not a regular file'
 }
 
-# bats test_tags=full
 @test "the state file stays locked while it is replaced" {
 	sanitized && skip "a sanitizer does not work under strace"
 	strace -o /dev/null true || skip "strace cannot trace here"
@@ -471,6 +466,7 @@ clean_up() {
 	[[ $(cat pos) == 1.* ]] # it has done its work
 }
 
+# bats test_tags=quick
 @test "a command does not outlive a kv-get that is killed" {
 	start_server
 	kv-set a 1
@@ -481,7 +477,6 @@ clean_up() {
 	run -0 timeout 60 cat <&8
 }
 
-# bats test_tags=full
 @test "a command handles each change once at least, whoever is killed" {
 	start_server
 	cat >handler <<-'END'

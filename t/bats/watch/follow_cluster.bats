@@ -1,4 +1,5 @@
 # follow_cluster.bats - kv-watch on the nodes of a cluster.
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -17,6 +18,7 @@ address() {
 	echo "$list"
 }
 
+# bats test_tags=quick
 @test "every node shows the same changes, at the same positions" {
 	start_cluster 3
 	KV_ADDR=$(address n1 n2 n3)
@@ -75,7 +77,6 @@ address() {
 	tail -n +2 events | cmp - <(seq 0 150 | sed 's/^/set\tk\t/')
 }
 
-# bats test_tags=full
 @test "a node that was just started tells nothing old as new" {
 	start_cluster 3
 	for i in $(seq 20); do
@@ -101,7 +102,6 @@ address() {
 	grep -q new changes
 }
 
-# bats test_tags=full
 @test "a follower leaves a node that hangs" {
 	start_cluster 3
 	node=$(leader_of n1)
@@ -121,7 +121,6 @@ address() {
 	kill -CONT "${pids[${others[0]}]}"
 }
 
-# bats test_tags=full
 @test "a node without a leader ends what it shows after 3 seconds" {
 	start_cluster 3
 	kv-set -a "$(address n1)" k 1
@@ -131,6 +130,7 @@ address() {
 	assert_output --partial 'has had no leader for 3 s'
 }
 
+# bats test_tags=quick
 @test "a masterless cluster cannot be followed, and says what can" {
 	start_cluster 3 --mode masterless
 	run -2 kv-watch -a "$(address n1)"

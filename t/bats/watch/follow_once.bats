@@ -1,5 +1,6 @@
 # follow_once.bats - kv-watch --once ends when it has caught up.
 # shellcheck disable=SC2154 # bats and the helpers set them
+# bats file_tags=full
 
 setup() {
 	load ../support/helper
@@ -40,15 +41,18 @@ catches_up() {
 	assert_equal "$(cut -d . -f 1 limited)" 3
 }
 
+# bats test_tags=quick
 @test "it catches up without a server" {
 	catches_up
 }
 
+# bats test_tags=quick
 @test "it catches up through a server" {
 	start_server
 	catches_up
 }
 
+# bats test_tags=quick
 @test "a position stays valid when a server starts or stops" {
 	start_server
 	run -0 once -d s --state state
@@ -63,6 +67,7 @@ catches_up() {
 	assert_output $'2\tset\tb\t2'
 }
 
+# bats test_tags=quick
 @test "without a server, the command runs after the store is closed" {
 	kv-set -d s app:a 1
 	run -3 once -d s -p app: --state state --exec sh -c 'exit 3'
@@ -72,6 +77,7 @@ catches_up() {
 	run -0 once -d s -p app: --state state --exec false
 }
 
+# bats test_tags=quick
 @test "the position is not saved if the output fails" {
 	kv-set -d s a 1
 	run -74 sh -c 'kv-watch -d s --once --state state >/dev/full'
@@ -96,7 +102,6 @@ catches_up() {
 	assert_line --regexp '^\{"ok":true,"at":"3","change":"at",'
 }
 
-# bats test_tags=full
 @test "a node that lags gives nothing less than the leader has" {
 	start_cluster 3 --election-timeout 2000
 	leader=$(leader_of n1)
@@ -121,6 +126,7 @@ catches_up() {
 	[[ $status == 69 || $status == 75 ]]
 }
 
+# bats test_tags=quick
 @test "--once requires an existing store" {
 	run ! once -d missing
 	[ ! -e missing ]

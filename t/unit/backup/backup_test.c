@@ -308,8 +308,8 @@ static void a_capital_m_is_refused_where_it_may_mean_months(void)
 }
 
 TEST_MAIN(T(every_point_is_restored_while_the_log_is_kept),
-	  T(a_gap_is_refused_and_the_rest_is_right),
-	  T(pruning_keeps_every_state_from_the_cutoff_on),
+	  T_FULL(a_gap_is_refused_and_the_rest_is_right),
+	  T_FULL(pruning_keeps_every_state_from_the_cutoff_on),
 	  T(a_power_cut_at_any_step_loses_no_finished_backup),
 	  T(a_full_disk_at_any_step_leaves_the_archive_sound),
 	  T(verification_notices_a_change_in_any_byte),

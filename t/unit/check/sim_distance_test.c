@@ -60,5 +60,5 @@ static void a_write_that_awaits_its_commit_is_not_congestion(void)
 }
 
 TEST_MAIN(T(a_write_that_awaits_its_commit_is_not_congestion),
-	  T(slow_is_not_dead_in_raft_mode),
-	  T(slow_is_not_dead_in_masterless_mode))
+	  T_FULL(slow_is_not_dead_in_raft_mode),
+	  T_FULL(slow_is_not_dead_in_masterless_mode))

@@ -17,5 +17,5 @@ static void the_same_seed_gives_the_same_run(void)
 	check_repeats((struct sim_run_options){.masterless = true});
 }
 
-TEST_MAIN(T(the_same_seed_gives_the_same_run),
+TEST_MAIN(T_FULL(the_same_seed_gives_the_same_run),
 	  T(masterless_clusters_in_bad_weather_keep_what_they_promised))

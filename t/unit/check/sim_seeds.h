@@ -15,7 +15,7 @@
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define SEEDS (test_is_quick() ? 20u : 100u)
 #else
-#define SEEDS (test_is_quick() ? 60u : 2000u)
+#define SEEDS (test_is_quick() ? 6u : 2000u)
 #endif
 
 static uint64_t number_from(const char *name, uint64_t otherwise)

@@ -13,5 +13,5 @@ static void the_same_seed_gives_the_same_run(void)
 	check_repeats((struct sim_run_options){.solo = true});
 }
 
-TEST_MAIN(T(the_same_seed_gives_the_same_run),
+TEST_MAIN(T_FULL(the_same_seed_gives_the_same_run),
 	  T(a_solo_server_gives_no_wrong_answer))

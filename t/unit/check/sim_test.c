@@ -25,6 +25,6 @@ static void another_seed_gives_another_run(void)
 	sim_run_report_release(&other);
 }
 
-TEST_MAIN(T(the_same_seed_gives_the_same_run),
+TEST_MAIN(T_FULL(the_same_seed_gives_the_same_run),
 	  T(another_seed_gives_another_run),
 	  T(clusters_in_bad_weather_keep_what_they_promised))

@@ -526,8 +526,9 @@ static void any_sequence_of_commands_is_safe(void)
 	}
 }
 
-TEST_MAIN(T(a_majority_keeps_the_data), T(a_repair_resumes_only_a_running_copy),
-	  T(unless_the_node_needs_another), T(a_copy_can_be_cancelled),
-	  T(an_abandoned_addition_blocks_nothing),
+TEST_MAIN(T_FULL(a_majority_keeps_the_data),
+	  T_FULL(a_repair_resumes_only_a_running_copy),
+	  T_FULL(unless_the_node_needs_another), T(a_copy_can_be_cancelled),
+	  T_FULL(an_abandoned_addition_blocks_nothing),
 	  T(a_full_node_reports_no_anti_entropy),
-	  T(any_sequence_of_commands_is_safe))
+	  T_FULL(any_sequence_of_commands_is_safe))

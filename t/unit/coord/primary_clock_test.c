@@ -307,11 +307,11 @@ static void a_slow_answer_settles_no_time(void)
 	finish();
 }
 
-TEST_MAIN(T(one_wrong_clock_changes_no_lifetime),
+TEST_MAIN(T_FULL(one_wrong_clock_changes_no_lifetime),
 	  T(the_log_decides_between_two_clocks),
 	  T(a_clock_that_stood_still_shortens_no_ttl),
 	  T(a_clock_that_leaves_an_agreement_is_wrong),
-	  T(the_node_that_remembers_the_third_clock_leads),
+	  T_FULL(the_node_that_remembers_the_third_clock_leads),
 	  T(two_clocks_of_five_outvote_a_later_one),
 	  T(one_slow_clock_of_two_shortens_no_ttl),
 	  T(clocks_that_drift_apart_leave_doubt),

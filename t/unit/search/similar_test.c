@@ -239,7 +239,7 @@ static void long_texts_are_read_up_to_a_limit(void)
 	end();
 }
 
-TEST_MAIN(T(scores_are_those_of_the_model), T(the_same_words_score_one),
+TEST_MAIN(T_FULL(scores_are_those_of_the_model), T(the_same_words_score_one),
 	  T(related_spellings_count_less), T(only_the_closest_relatives_count),
 	  T(unreadable_values_change_nothing),
 	  T(long_texts_are_read_up_to_a_limit))

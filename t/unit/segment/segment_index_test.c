@@ -310,10 +310,10 @@ static void a_compact_index_is_smaller_and_as_sure(void)
 	format = FORMAT_3;
 }
 
-TEST_MAIN(T(a_compact_index_is_smaller_and_as_sure),
+TEST_MAIN(T_FULL(a_compact_index_is_smaller_and_as_sure),
 	  T(the_index_is_the_same_however_little_memory_it_gets),
 	  T(a_line_of_a_filter_hides_no_key_of_another_line),
 	  T(every_key_is_found_and_no_other),
 	  T(the_filter_knows_most_that_are_not_there),
-	  T(a_damaged_block_says_so_and_misleads_nobody),
+	  T_FULL(a_damaged_block_says_so_and_misleads_nobody),
 	  T(an_entry_that_cannot_be_true_is_not_believed))

@@ -340,5 +340,5 @@ TEST_MAIN(T(a_failed_overwrite_is_a_full_disk),
 	  T(a_deletion_is_not_refused_for_a_set_in_its_group),
 	  T(a_file_whose_sync_found_no_space_is_left_alone),
 	  T(without_a_ballast_a_spare_makes_space_for_deletions),
-	  T(refused_writes_never_return_and_others_stay),
+	  T_FULL(refused_writes_never_return_and_others_stay),
 	  T(a_segment_whose_name_cannot_be_synced_does_not_fail_the_store))

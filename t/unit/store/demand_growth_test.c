@@ -367,8 +367,8 @@ static void deleting_a_prefix_loads_no_keys_and_frees_the_space(void)
 TEST_MAIN(T(overwriting_a_large_value_leaves_little_garbage),
 	  T(many_large_values_are_merged_and_reclaimed),
 	  T(a_program_that_keeps_writing_compacts_before_it_ends),
-	  T(compaction_survives_a_power_cut_or_failure_at_any_operation),
+	  T_FULL(compaction_survives_a_power_cut_or_failure_at_any_operation),
 	  T(a_dump_loads_no_keys_and_prefetches_its_values),
 	  T(deleting_many_keys_loads_only_those),
 	  T(a_scan_keeps_its_snapshot_across_large_writes),
-	  T(deleting_a_prefix_loads_no_keys_and_frees_the_space))
+	  T_FULL(deleting_a_prefix_loads_no_keys_and_frees_the_space))

@@ -451,6 +451,6 @@ static void records_that_a_failed_sync_moved_can_be_resumed_from(void)
 
 TEST_MAIN(T(records_that_a_failed_sync_moved_can_be_resumed_from),
 	  T(a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back),
-	  T(nothing_is_missed_while_the_log_is_kept),
+	  T_FULL(nothing_is_missed_while_the_log_is_kept),
 	  T(what_is_no_longer_in_the_log_is_listed_anew),
 	  T_FULL(what_a_node_shows_is_committed))

@@ -755,11 +755,11 @@ static void salvage_does_not_bring_deleted_keys_back(void)
 	simfs_free(sim);
 }
 
-TEST_MAIN(T(a_solo_store_matches_the_model),
+TEST_MAIN(T_FULL(a_solo_store_matches_the_model),
 	  T_FULL(a_raft_store_matches_the_model),
 	  T_FULL(a_subscriber_within_the_history_is_never_reset),
 	  T(a_large_delete_is_one_small_record_and_is_reclaimed_in_steps),
-	  T(a_task_that_waits_for_the_disk_does_not_hold_memory),
+	  T_FULL(a_task_that_waits_for_the_disk_does_not_hold_memory),
 	  T(constant_prefix_deletes_do_not_starve_compaction),
 	  T(a_few_ttls_among_many_are_found_by_their_items),
 	  T(a_key_that_is_due_during_a_rollback_still_expires),

@@ -282,5 +282,5 @@ static void an_atomic_write_of_half_the_disk_is_refused_with_advice(void)
 	simfs_free(sim);
 }
 
-TEST_MAIN(T(removing_keys_always_frees_the_disk),
+TEST_MAIN(T_FULL(removing_keys_always_frees_the_disk),
 	  T(an_atomic_write_of_half_the_disk_is_refused_with_advice))

@@ -909,7 +909,7 @@ static void counting_a_range_leaves_the_expired_out(void)
 
 TEST_MAIN(T(what_was_set_is_read_back), T(a_reply_waits_for_the_disk),
 	  T(synced_writes_survive_a_kill), T(versions_only_grow),
-	  T(a_long_life_matches_the_model),
+	  T_FULL(a_long_life_matches_the_model),
 	  T_FULL(jobs_side_by_side_match_the_model),
 	  T(alike_keys_are_told_apart_when_sealed),
 	  T_FULL(overwritten_space_comes_back),
