@@ -141,7 +141,8 @@ PIC = -fPIC -fvisibility=hidden
 with_og = $(patsubst -Og,-Og -DXXH_NO_INLINE_HINTS=1,$(1))
 # Optimizing the unit tests' own code takes longer than running it.
 UNIT_OPT = $(call with_og,$(if $(filter -O2,$(CFLAGS)),-Og))
-UNIT_FLAGS = $(UNIT_OPT) -Wno-format-nonliteral
+# Tests and benchmarks keep formats in tables.
+TEST_WARNINGS = -Wno-format-nonliteral
 CFLAGS_ALL = $(CPPFLAGS_ALL) $(call with_og,$(CFLAGS)) $(WARNINGS) $(GCC_WARNINGS) \
 	$(HARDENING) $(ZERO_UNIONS) $(CFLAGS_EXTRA)
 LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(LIBRARY_DIRS) $(CFLAGS_EXTRA)
@@ -252,8 +253,8 @@ $(LIB) $(CHECK_LIB): $(BUILD)/members
 $(BUILD)/%.o: %.c $(BUILD)/flags
 	@mkdir -p $(@D)
 	$(call brief,CC,$<)$(CC) $(INCLUDES) $(CFLAGS_ALL) \
-		$(if $(filter common/%,$<),$(PIC)) $(if $(filter t/unit/%,$<),$(UNIT_FLAGS)) \
-		-MMD -MP -c $< -o $@
+		$(if $(filter common/%,$<),$(PIC)) $(if $(filter t/unit/%,$<),$(UNIT_OPT)) \
+		$(if $(filter t/%,$<),$(TEST_WARNINGS)) -MMD -MP -c $< -o $@
 
 SCRIPT_OBJ := $(foreach s,$(SRC),$(if $(findstring script,$(s)),$(BUILD)/$(s:.c=.o)))
 INCLUDES =
@@ -723,10 +724,10 @@ lint-gcc: all
 		$(patsubst %.c,$(WERROR_BUILD)/%.o,$(COMPILED))
 
 # Clang's warnings, for 64-bit Arm. The libraries' headers are this machine's. The
-# unit tests get clang's warnings when they are built for ASan.
+# tests get clang's warnings when they are built for ASan.
 lint-arm:
 	@echo "lint: warnings of clang, for Arm"
-	@echo $(filter-out t/unit/%,$(COMPILED)) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
+	@echo $(filter-out t/%,$(COMPILED)) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
 		--target=aarch64-linux-gnu -idirafter /usr/include/$$(uname -m)-linux-gnu \
 		$(LUA_FIRST) $(CPPFLAGS_ALL) $(WARNINGS) -Werror
 

@@ -48,6 +48,7 @@ static int render(struct slice script, struct buf *picture)
 		r = err_sys(errno, "cannot run gnuplot");
 	else
 		r = run_gnuplot(from, to);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions) */
 	if (r == 0 && lseek(to, 0, SEEK_SET) == 0)
 		r = input_read_all(to, "the picture", SIZE_MAX - 1, picture);
 	if (from >= 0)

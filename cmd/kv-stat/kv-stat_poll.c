@@ -93,6 +93,7 @@ static int measure_directory(struct sample *s, const char *path)
 	for (errno = 0; (entry = readdir(dir)) != NULL; errno = 0) {
 		if (ballast_owns_file(entry->d_name))
 			continue;
+		/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions) */
 		if (fstatat(dirfd(dir), entry->d_name, &st, 0) == 0)
 			s->disk_bytes +=
 				S_ISREG(st.st_mode)

@@ -166,11 +166,11 @@ static int start_in_own_group(struct tree *t)
 
 	if (setpgid(0, 0) != 0)
 		return errno;
-	/* NOLINTBEGIN(clang-analyzer-*fork) */
+	/* NOLINTBEGIN(clang-analyzer-*fork,*-unsafe-functions,cert-msc*) */
 	pid = vfork();
 	if (pid == 0)
 		_exit(exec_in_own_group(t, reaper));
-	/* NOLINTEND(clang-analyzer-*fork) */
+	/* NOLINTEND(clang-analyzer-*fork,*-unsafe-functions,cert-msc*) */
 	t->command = pid;
 	return pid < 0 ? errno : 0;
 }

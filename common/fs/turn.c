@@ -75,6 +75,7 @@ static bool has_new_owner(struct turn *t)
 	uint64_t before = t->owner_ns;
 	struct stat st;
 
+	/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions) */
 	if (fstatat(t->dir, "lock", &st, AT_SYMLINK_NOFOLLOW) == 0)
 		t->owner_ns = (uint64_t)st.st_mtim.tv_sec * 1000000000u +
 			      (uint64_t)st.st_mtim.tv_nsec;

@@ -49,7 +49,7 @@ static struct slice join(struct txn *t, struct slice a, struct slice b)
 
 	if (bytes == NULL) {
 		t->failed = txn_no_memory();
-		return a;
+		return b; /* a may be on the caller's stack */
 	}
 	if (a.len != 0)
 		memcpy(bytes, a.data, a.len);

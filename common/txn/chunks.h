@@ -68,9 +68,9 @@ struct slice chunked_head(char room[CHUNKED_HEAD_MAX], struct slice old,
 
 uint64_t chunked_overwrites(struct slice head);
 
-/* Takes the newest entry off an undo log. False: there is none. */
-bool chunked_take_undo(struct slice *log, size_t *offset,
-		       struct slice *replaced);
+/* Takes the newest entry off an undo log, with the bytes that were replaced.
+ * False: there is none. */
+bool chunked_take_undo(struct slice *log, size_t *offset, struct slice *bytes);
 
 /* Whether no write up to that head has replaced bytes. */
 bool chunked_only_grew(struct slice head);

@@ -419,7 +419,7 @@ static bool stands_out(const struct csv_row *row,
 		if (is_column_name(csv_cell(row, i)))
 			return true;
 		lacking |= below[i].has & ~below[i].lacks & ~style;
-		own |= style & below[i].lacks & ~below[i].has;
+		own |= style & below[i].lacks & ~(unsigned)below[i].has;
 		all |= style;
 	}
 	return (lacking & ~(all & STYLE_CAPITAL) &
@@ -457,7 +457,7 @@ static bool may_head_pairs(const struct csv_row *row,
 		differs |= is_column_name(cell) && !below[i].has_name;
 		differs |= rows >= 3 &&
 			   (all & ~style & ~(unsigned)STYLE_UNDERSCORE) != 0;
-		own &= rows >= 2 ? style & ~below[i].has : 0;
+		own &= rows >= 2 ? style & ~(unsigned)below[i].has : 0;
 	}
 	return differs || own != 0;
 }

@@ -171,6 +171,7 @@ int source_keep(struct source *s, const char *what, bool may_use_memory)
 
 int source_rewind(struct source *s)
 {
+	/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions) */
 	if (lseek(s->in.fd, s->start, SEEK_SET) < 0)
 		return err_sys(errno, "cannot read %s again", s->in.name);
 	text_release(&s->in);

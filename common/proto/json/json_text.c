@@ -94,8 +94,8 @@ static inline void encode_block(const char *from, char *to)
 	w = (w >> 12 & LOW_12_OF_32) | (w & LOW_12_OF_32) << 16;
 	w = (w >> 6 & LOW_6_OF_16) | (w & LOW_6_OF_16) << 8;
 	v = (bytes16)little_endian(w);
-	v += 'A' + ((v > 25) & ('a' - 'Z' - 1)) + ((v > 51) & ('0' - 'z' - 1)) +
-	     ((v > 61) & ('+' - '9' - 1)) + ((v > 62) & ('/' - '+' - 1));
+	v += 'A' + ((v > 25) & ('a' - 'Z' - 1)) - ((v > 51) & ('z' + 1 - '0')) -
+	     ((v > 61) & ('9' + 1 - '+')) + ((v > 62) & ('/' - '+' - 1));
 	memcpy(to, &v, 16);
 }
 

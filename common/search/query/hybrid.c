@@ -153,6 +153,7 @@ static int weigh_model(struct bag *model, struct weighted *q)
 	for (uint32_t i = 0; i < model->n; i++)
 		model->words[i].weight = 0;
 	for (uint32_t i = 0; i < n; i++)
+		/* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm) */
 		model->words[best[i] - model->words].weight = weights[i];
 	return 0;
 }

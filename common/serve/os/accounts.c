@@ -110,6 +110,7 @@ static bool find_owner(struct accounts *a, int fd, uid_t *uid)
 	pthread_mutex_lock(&a->mutex);
 	query.head.nlmsg_seq = ++a->sequence;
 	if (send(a->netlink, &query, sizeof(query), 0) == sizeof(query))
+		/* NOLINTNEXTLINE(*BlockInCriticalSection): no wait */
 		n = recv(a->netlink, &answer, sizeof(answer), MSG_DONTWAIT);
 	pthread_mutex_unlock(&a->mutex);
 	*uid = answer.found.idiag_uid;

@@ -73,7 +73,7 @@ static const struct chunk_place *seek_unindexed(struct log_view *v,
 		      compare_places);
 	}
 	low = (const void *)list->data;
-	*end = high = low + list->len / sizeof(from);
+	*end = high = (const void *)(list->data + list->len);
 	while (low < high) {
 		const struct chunk_place *middle = low + (high - low) / 2;
 
