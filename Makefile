@@ -13,7 +13,7 @@
 #	make precheck   lint what changed, and run the quick tests under ASan
 #	make check-full all tests that need no other build and no Ceph
 #	make sanitize   the quick tests under the address and UB sanitizers
-#	make tsan       servers with several event loops under the thread sanitizer
+#	make tsan       event loops and threaded searches under the thread sanitizer
 #	make lint       warnings as errors, static checks, scripts, pages
 #	make fuzz       feed anything to the parsers, a minute each
 #	make check-long the tests that take longer the more they look for
@@ -22,7 +22,7 @@
 #	make check-systemd  the package in a booted Debian, as root
 #	make check-dist  the archive in a root that has only busybox
 #	make check-network  clusters over slow and lossy links, as root
-#	make arm        compile for 64-bit Arm; check-arm runs the unit tests there
+#	make arm        build for 64-bit Arm; check-arm runs the unit tests there
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
 #	make bench-compare  everyday jobs against the last release, or BASE=COMMIT
 #	make bench-limits   against a server that does nothing, and the disk
@@ -413,9 +413,9 @@ sanitize sanitize-build:
 	@t/deps build sanitize
 	$(SUB) $(@:sanitize%=check%) $(call asan,build/sanitize)
 
+TSAN_SUITES = $(call tagged,tsan,$(SUITES))
 # concurrent.bats is about many processes, which the sanitizer slows down most.
-TSAN_TESTS ?= t/bats/server/threads.bats t/bats/search/search_pass.bats \
-	$(filter-out %/concurrent.bats@--threads=2,$(THREADED))
+TSAN_TESTS ?= $(TSAN_SUITES) $(filter-out %/concurrent.bats@--threads=2,$(THREADED))
 
 tsan tsan-build:
 	$(SUB) $(@:tsan%=check%) BUILD=build/tsan CFLAGS='-Og -g1' \

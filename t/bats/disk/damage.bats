@@ -1,6 +1,6 @@
 # damage.bats - files that are not as they were written: it is told where, and
 # nothing is skipped in silence.
-# bats file_tags=full
+# bats file_tags=full,sanitize
 
 setup() {
 	load ../support/helper

@@ -7,7 +7,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	mkdir .ci t bin
 	cp "$source_dir/.ci/run" .ci
-	echo 'LAST_RELEASE := 0123abcd' >Makefile
+	echo 'LAST_LINTED := 0123abcd' >Makefile
 	grep '^CI_SAMPLES := ' "$source_dir/Makefile" >>Makefile
 	for command in t/deps t/deb .ci/tools; do
 		stub $command true
@@ -28,16 +28,20 @@ stub_make() {
 }
 
 ci() {
-	PATH=$PWD/bin:$PATH .ci/run "$@" 3>&-
+	env -u SINCE PATH="$PWD/bin:$PATH" .ci/run "$@" 3>&-
 }
 
-@test "a change gets make check, the full tier, and lint since the release" {
+@test "a change gets make check, the rest of the full tier, and lint since the recorded commit" {
 	run -0 ci
 	grep 'bare root .* make check ' calls
-	grep ' KV_SIM_SEEDS=400 .* check TIER=full$' calls
+	grep ' KV_SIM_SEEDS=400 .* check TIER=rest$' calls
 	grep ' lint-source SINCE=0123abcd$' calls
-	grep '^make .* arm$' calls
-	run -1 grep -E 'mutants|fuzz|trixie|check-arm' calls
+	for target in dist rados releases network systemd; do
+		grep " check-$target TIER=quick$" calls
+	done
+	grep '^make -s sanitize ' calls
+	grep '^make -s tsan ' calls
+	run -1 grep -E 'mutants|fuzz|trixie|arm$' calls
 }
 
 @test "a release runs the stages that are named, or all" {
@@ -49,7 +53,8 @@ ci() {
 	grep ' lint-source SINCE=$' calls
 	grep ' mutants$' calls
 	grep ' check-arm$' calls
-	run -1 grep -E 'KV_SIM_SEEDS|KV_CRASHTEST_STATES' calls
+	grep '^make -s arm$' calls
+	run -1 grep -E 'KV_(SIM_SEEDS|CRASHTEST_STATES).* check ' calls
 	grep 'bare new .* trixie$' calls
 }
 
@@ -76,7 +81,7 @@ ci() {
 }
 
 @test "a full tier without a test fails the run" {
-	stub_make '*check?TIER=full) echo "0 passed, 0 failed" ;;'
+	stub_make '*check?TIER=rest) echo "0 passed, 0 failed" ;;'
 	run -1 ci
 }
 

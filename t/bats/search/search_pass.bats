@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # A filter on a large directory reads the log until its members have an index,
 # and prints as it goes.
-# bats file_tags=full
+# bats file_tags=full,tsan
 
 setup() {
 	load ../support/helper

@@ -1,6 +1,6 @@
 # badinput.bats - what a server is told by the careless and the hostile. After
 # each of them it still serves.
-# bats file_tags=full
+# bats file_tags=full,sanitize
 
 setup() {
 	load ../support/helper

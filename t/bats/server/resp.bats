@@ -1,6 +1,6 @@
 # resp.bats - the protocol of Redis, with the programs that Redis's users have.
 # shellcheck disable=SC2016 # the dollars are those of RESP
-# bats file_tags=full,threads
+# bats file_tags=full,threads,sanitize
 
 setup() {
 	load ../support/helper

@@ -1,5 +1,5 @@
 # threads.bats - a server with several event loops is one server.
-# bats file_tags=full
+# bats file_tags=full,tsan
 
 setup() {
 	load ../support/helper
