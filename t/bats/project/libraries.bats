@@ -72,6 +72,8 @@ hide() {
 @test "without apt, all that is missing is named, and nothing else" {
 	mkdir bin
 	ln -s /usr/bin/* bin
+	compiler=${CC:-gcc}
+	ln -sf "$(command -v "${compiler%% *}")" bin
 	rm -f bin/{apt-get,dpkg-query,jq}
 	ln -s "$tree/cmd" .
 	hide lua.h
