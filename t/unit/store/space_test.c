@@ -271,6 +271,7 @@ static void an_atomic_write_of_half_the_disk_is_refused_with_advice(void)
 			       .value_len = 990};
 	for (unsigned i = 0; i < BATCH_MAX; i++)
 		numbers[i] = i;
+	now_ms = 1700000000000;
 	sim = simfs_new(0);
 	simfs_limit(sim, trial.disk);
 	open_store();
