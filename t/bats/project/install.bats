@@ -1,5 +1,6 @@
 # install.bats - what make install puts where, and whether others can use it.
 # bats file_tags=full
+# cpu_budget=4
 
 setup_file() {
 	umask 077

@@ -153,6 +153,6 @@ static void a_full_leader_hands_over_while_an_addition_waits(void)
 TEST_MAIN(T(a_full_leader_hands_over_while_an_addition_waits),
 	  T(a_full_copy_on_write_disk_fails_no_node),
 	  T(a_sync_that_finds_no_space_fails_no_node),
-	  T(a_full_leader_refuses_nothing_that_others_have_room_for),
+	  T_FULL(a_full_leader_refuses_nothing_that_others_have_room_for),
 	  T(without_room_on_a_majority_it_is_refused_at_once),
 	  T(a_leader_that_cannot_write_its_promises_leads_no_more))

@@ -346,7 +346,7 @@ static void takes_agree_with_a_model(void)
 
 TEST_MAIN(T(failed_jobs_do_not_make_a_take_cost_more),
 	  T(a_new_leader_finds_the_first_free_job_in_steps),
-	  T(backoffs_that_end_together_are_served_in_order),
+	  T_FULL(backoffs_that_end_together_are_served_in_order),
 	  T(many_new_jobs_before_the_locked_ones_keep_their_order),
 	  T(a_change_of_unnamed_keys_restarts_the_search),
 	  T(an_unlock_by_prefix_works_in_steps), T(takes_agree_with_a_model))
