@@ -13,7 +13,7 @@
  */
 #include "exec/txn_internal.h"
 
-#include <stdio.h>
+#include "ops/ops.h"
 
 /* number, version, count; behind them the key that was made, if one was. A
  * refusal has its negative code for the version, and its message for the key.
@@ -63,8 +63,8 @@ int dedup_answered(struct store_txn *x, const struct request *req,
 	*answered = true;
 	if (x->reply->version <= VERSION_MAX)
 		return 0;
-	r = err_set((int)(int64_t)x->reply->version, "%.*s",
-		    (int)x->reply->made.len, x->reply->made.data);
+	r = request_repeat_refusal(
+		&x->txn, req, (int)(int64_t)x->reply->version, x->reply->made);
 	x->reply->version = 0;
 	x->reply->made = slice_of(NULL, 0);
 	return r;
@@ -119,19 +119,21 @@ int dedup_remember_retry(struct store_txn *x, const struct request *req,
 			 int code)
 {
 	struct store *s = x->s;
-	char why[ERR_TEXT_MAX];
+	struct err_saved why = {};
 	struct change c;
 	int r;
 
 	if (commit_is_local(s) || req->once.client.len != REQUEST_CLIENT ||
 	    !changes_keys(req->op) || !depends_on_keys(code))
 		return code;
-	snprintf(why, sizeof(why), "%s", code != 0 ? err_text() : "");
-	r = make_change(x, req, (uint64_t)(int64_t)code, slice_str(why), &c);
+	if (code != 0)
+		err_save(&why);
+	r = make_change(x, req, (uint64_t)(int64_t)code, slice_str(why.text),
+			&c);
 	if (r == 0)
 		r = store_append(s, &c, 1);
 	if (r != 0)
 		return r;
 	txn_depends(x, store_appended(s));
-	return code != 0 ? err_set(code, "%s", why) : 0;
+	return code != 0 ? err_restore(code, &why) : 0;
 }

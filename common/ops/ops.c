@@ -450,6 +450,21 @@ int request_run(struct txn *t, const struct request *req, struct reply *reply)
 	return KV_EUNAVAILABLE;
 }
 
+int request_repeat_refusal(struct txn *t, const struct request *req, int code,
+			   struct slice text)
+{
+	struct err_saved recorded;
+
+	/* Reading the lock may reuse the memory of the text. */
+	err_set(code, "%.*s", (int)text.len, text.data);
+	err_save(&recorded);
+	t->rights = req->rights;
+	if (code == KV_ECONDITION && req->lock.len != 0 &&
+	    op_check_lock(t, req->lock, req->token) == KV_ECONDITION)
+		return code;
+	return err_restore(code, &recorded);
+}
+
 void request_fail(const struct request *req, struct reply *reply, int code)
 {
 	if (reply->raw.len != 0)

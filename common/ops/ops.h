@@ -54,6 +54,12 @@ enum reach request_reach(const struct request *req, reach_fn *fn, void *arg);
  * err_text(): then nothing was stored. See also reply.stage. */
 int request_run(struct txn *t, const struct request *req, struct reply *reply);
 
+/* Returns the refusal that a store has recorded for an earlier copy of the
+ * request, with err_text(). The record has no cause, so the lock of a fenced
+ * write is checked again. */
+int request_repeat_refusal(struct txn *t, const struct request *req, int code,
+			   struct slice text);
+
 /* The reply becomes this error, with err_text(). What a command has written is
  * taken back. */
 void request_fail(const struct request *req, struct reply *reply, int code);

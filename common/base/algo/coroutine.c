@@ -5,12 +5,11 @@
  */
 #include "base/algo/coroutine.h"
 
-#include "base/err.h"
+#include "base/cause.h"
 #include "base/thread.h"
 
 #include <assert.h>
 #include <semaphore.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 struct coroutine {
@@ -19,7 +18,7 @@ struct coroutine {
 	size_t left; /* of the quantum */
 	bool cancelled, held;
 	int result;
-	char why[ERR_TEXT_MAX];
+	struct err_saved why;
 	pthread_t thread;
 	sem_t resumed, yielded;
 };
@@ -40,7 +39,7 @@ static void *thread_main(void *arg)
 	coroutine_running = c;
 	c->result = c->run(c->arg);
 	assert(c->result <= 0);
-	snprintf(c->why, sizeof(c->why), "%s", err_text());
+	err_save(&c->why);
 	sem_post(&c->yielded);
 	return NULL;
 }
@@ -92,7 +91,7 @@ int coroutine_resume(struct coroutine **c, size_t quantum)
 	if (r == COROUTINE_YIELDED)
 		return r;
 	if (r != 0)
-		(void)err_set(r, "%s", (*c)->why);
+		(void)err_restore(r, &(*c)->why);
 	destroy(*c);
 	*c = NULL;
 	return r;

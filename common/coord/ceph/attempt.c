@@ -557,16 +557,18 @@ static const struct txn_ops ops = {
 
 /* ---- writes that are done once: see request.once ---- */
 
-static int recall(const struct entry *e, const struct request *req,
-		  struct reply *reply)
+static int recall(struct txn_run *run, const struct entry *e)
 {
+	const struct request *req = run->req;
+	struct reply *reply = &run->reply;
+
 	if (req->once.number < e->client.number)
 		return request_refuse_number(req, e->client.number);
 	reply->version = e->version;
 	reply->count = e->client.count;
 	if (e->client.code != 0)
-		return err_set((int)e->client.code, "%.*s", (int)e->value.len,
-			       e->value.data);
+		return request_repeat_refusal(&run->txn, req,
+					      (int)e->client.code, e->value);
 	reply->made = e->value;
 	return 0;
 }
@@ -615,7 +617,7 @@ bool attempt_begin(struct attempt *a)
 		return false;
 	if (a->client->entry.client.number < req->once.number + a->is_part)
 		return true;
-	t->failed = recall(&a->client->entry, req, &a->run.reply);
+	t->failed = recall(&a->run, &a->client->entry);
 	return false;
 }
 

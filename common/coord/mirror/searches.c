@@ -56,6 +56,7 @@ struct search {
 	bool met_damage;
 	struct work *work;
 	int code; /* it has failed */
+	enum cause cause;
 	char *why;
 };
 
@@ -69,11 +70,13 @@ static void wake(const struct searches *all)
 	all->tailer->options->events.wake(all->tailer->options->events.arg, 0);
 }
 
-static void set_error(struct search *s, int code, const char *why)
+static void set_error(struct search *s, int code, enum cause cause,
+		      const char *why)
 {
 	if (s->code != 0)
 		return;
 	s->code = code;
+	s->cause = cause;
 	s->why = strdup(why);
 }
 
@@ -117,8 +120,8 @@ static int do_search(struct txn *t, const struct search_query *query,
 	int r;
 
 	if (s->code != 0)
-		return err_set(s->code, "%s",
-			       s->why != NULL ? s->why : "out of memory");
+		return err_cause_set(s->cause, s->code, "%s",
+				     s->why != NULL ? s->why : "out of memory");
 	if (s->work != NULL) {
 		*result = s->work->check.result;
 		return 0;
@@ -240,7 +243,7 @@ static void on_looked(void *arg, const struct reply *reply)
 	struct search *s = arg;
 
 	if (reply->code != 0)
-		set_error(s, reply->code, reply->message);
+		set_error(s, reply->code, reply->cause, reply->message);
 	s->work->has_upstream_failed = reply->code != 0;
 	s->work->is_looking = false;
 	s->work->has_looked = true;
@@ -280,7 +283,7 @@ static void borrow(struct search *s)
 	else if (buf_failed(&w->like))
 		r = txn_no_memory();
 	if (r != 0)
-		set_error(s, r, err_text());
+		set_error(s, r, err_cause(), err_text());
 	w->is_borrowed = true;
 	s->state = STATE_RUNS;
 	wake(s->all);
@@ -329,7 +332,7 @@ static void run_locally(struct search *s)
 	} else if (!is_stale && w->generation != s->all->tailer->generation) {
 		start_over(s);
 	} else if (reply.code != 0) {
-		set_error(s, reply.code, reply.message);
+		set_error(s, reply.code, reply.cause, reply.message);
 	} else {
 		hit_check_begin(&w->check, s->asked->search, &reply, is_stale);
 		w->has_looked = false;
@@ -367,10 +370,11 @@ static void check(struct search *s)
 			      clock_monotonic_ms());
 		look_up(s);
 	} else if (r != 0) {
-		set_error(s, r, err_text());
+		set_error(s, r, err_cause(), err_text());
 		finish(s);
 	} else if (c->is_damaged) {
-		set_error(s, KV_EDAMAGED, "the search index is damaged");
+		set_error(s, KV_EDAMAGED, CAUSE_NONE,
+			  "the search index is damaged");
 		wake(s->all);
 	} else if (wants_more(s)) {
 		search_again(s);
@@ -397,7 +401,8 @@ static void step(struct search *s)
 	if (s->work->is_looking)
 		return;
 	if (s->all->is_closed)
-		set_error(s, KV_EUNAVAILABLE, "the server is stopping");
+		set_error(s, KV_EUNAVAILABLE, CAUSE_NONE,
+			  "the server is stopping");
 	if (task_cancel_if_abandoned(&s->task))
 		discard(s);
 	else if (s->code == KV_EDAMAGED && !s->met_damage &&
@@ -427,7 +432,7 @@ static void activate(struct search *s)
 	}
 	s->work = calloc(1, sizeof(*s->work));
 	if (s->work == NULL) {
-		set_error(s, KV_ENOMEM, "out of memory");
+		set_error(s, KV_ENOMEM, CAUSE_NONE, "out of memory");
 		finish(s);
 		return;
 	}
@@ -446,7 +451,7 @@ static void refuse_behind(struct search *s)
 
 	snprintf(why, sizeof(why), "the search index cannot be updated: %s",
 		 tailer->why);
-	set_error(s, KV_EUNAVAILABLE, why);
+	set_error(s, KV_EUNAVAILABLE, CAUSE_NONE, why);
 }
 
 /* False: it has to wait, and so do those after it, whose goals are no lower. */
@@ -503,7 +508,7 @@ void searches_synced(struct searches *all, uint64_t ticket,
 		s->state = STATE_SYNCS;
 		s->goal = reply->version;
 		if (reply->code != 0)
-			set_error(s, reply->code, reply->message);
+			set_error(s, reply->code, reply->cause, reply->message);
 	}
 }
 
@@ -550,7 +555,8 @@ void searches_submit(struct searches *all, const struct request *req,
 	s->task.arg = arg;
 	s->all = all;
 	if (all->is_closed)
-		set_error(s, KV_EUNAVAILABLE, "the server is stopping");
+		set_error(s, KV_EUNAVAILABLE, CAUSE_NONE,
+			  "the server is stopping");
 	run_request(s);
 }
 
@@ -605,7 +611,8 @@ static void fail_all(struct search_list *list)
 
 	for (s = TAILQ_FIRST(list); s != NULL; s = after) {
 		after = TAILQ_NEXT(s, next);
-		set_error(s, KV_EUNAVAILABLE, "the server is stopping");
+		set_error(s, KV_EUNAVAILABLE, CAUSE_NONE,
+			  "the server is stopping");
 		finish(s);
 	}
 }

@@ -21,6 +21,13 @@ check_causes() {
 	has_cause not_integer '{"op":"add","key":"s","by":1}'
 	has_cause bad_cursor '{"op":"scan","cursor":"next"}'
 	has_cause lock_lost '{"op":"set","key":"s","value":"","lock":"l","token":"1"}'
+	# So large a write runs as a long transaction.
+	head -c 20000000 /dev/zero | tr '\0' x >large
+	KV_LOCK=l KV_LOCK_TOKEN=1 run -1 kv-set -t 60 --fenced s - <large
+	assert_output --partial 'no longer held'
+	# shellcheck disable=SC2046 # a list of keys
+	KV_LOCK=l KV_LOCK_TOKEN=1 run -1 kv-del -t 60 --fenced $(seq 50000)
+	assert_output --partial 'no longer held'
 	talk '{"op":"bulk_set","items":[{"key":"h","type":"set","value":["a"]}]}'
 	has_cause wrong_type '{"op":"get","key":"h"}'
 }

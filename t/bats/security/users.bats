@@ -526,13 +526,16 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 		export KV_TOKEN_FILE=deploy.token KV_CA=ca.pem
 		kv-set -a 10.0.0.1:7000 colour blue
 		echo "plain $?"
-		echo '{"op":"info"}' | nc -N 10.0.0.1 7000
 		kv-bench load -a 10.0.0.1:7000 --duration 0.1 --keys 1
 		echo "bench $?"
 		kv-set -a tls:10.0.0.1:7000 colour blue
 		echo "encrypted $?"
 		kill "$(cat far/kv-serve.pid)"
 		flock far/lock true
+		kv-serve -b -d far --host 10.0.0.1 --port 7000 --users users \
+			--tls-cert far.pem --tls-key far.key 3>&-
+		echo '{"op":"info"}' | nc -N 10.0.0.1 7000
+		kv-serve --stop -d far
 	EOT
 	run -0 unshare "$own_network" bash script
 	assert_line 'plain 77'
