@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # bench.bats - kv-bench measures what it says, on whom it says.
 # bats file_tags=full
+# cpu_budget=3
 
 setup() {
 	load ../support/helper
@@ -390,6 +391,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get -d own --count)" -eq 10 ]
 }
 
+# bats test_tags=quick
 @test "the examples of kv-bench(1) run" {
 	run -0 "$source_dir/t/transcript" "$source_dir/man/kv-bench.1" 3>&-
 	grep -q '^set, 50 clients ' suite.txt

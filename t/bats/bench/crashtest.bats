@@ -2,6 +2,7 @@
 # crashtest.bats - kv-crashtest tells whether data was lost, and what it looked
 # at.
 # bats file_tags=full
+# cpu_budget=3
 
 setup() {
 	load ../support/helper
@@ -164,6 +165,7 @@ power_cuts() {
 	run -74 sh -c 'kv-crashtest verify h >/dev/full'
 }
 
+# bats test_tags=quick
 @test "the examples of kv-crashtest(1) run" {
 	run -0 "$source_dir/t/transcript" "$source_dir/man/kv-crashtest.1" 3>&-
 	run -0 kv-crashtest verify seen.json

@@ -124,6 +124,7 @@ flags_of() {
 		pkg-config --define-variable=prefix="$root/opt/kv" --cflags --libs "$1")
 }
 
+# bats test_tags=quick
 @test "the example of libkv(3) links statically with pkg-config kv, and runs" {
 	flags_of kv
 	run_example "${flags[@]}"
@@ -131,6 +132,7 @@ flags_of() {
 	refute_output --partial libkv
 }
 
+# bats test_tags=quick
 @test "the example of libkv(3) links dynamically with pkg-config kv-shared, and runs" {
 	flags_of kv-shared
 	run_example "${flags[@]}"

@@ -65,6 +65,7 @@ example() {
 	[ ! -e "$dir" ]
 }
 
+# bats test_tags=quick
 @test "the setting of kv-bats(7) adds to BATS_LIB_PATH" {
 	line=$(sed -n 's/^\.Ql \(export BATS_LIB_PATH.*\) \.$/\1/p' "$source_dir/man/kv-bats.7")
 	run -0 env BATS_LIB_PATH=/mine sh -c "$line; printenv BATS_LIB_PATH"
