@@ -719,7 +719,7 @@ WERROR_BUILD = $(if $(filter -Werror,$(CFLAGS_EXTRA)),$(BUILD),build/lint-gcc)
 
 lint-gcc: all
 	@echo "lint: warnings of gcc"
-	$(SUB) CC=gcc BUILD=$(WERROR_BUILD) $(WERROR_BUILD)/flags \
+	$(SUB) BUILD=$(WERROR_BUILD) $(WERROR_BUILD)/flags \
 		$(if $(filter -Werror,$(CFLAGS_EXTRA)),,CFLAGS_EXTRA=-Werror) \
 		$(patsubst %.c,$(WERROR_BUILD)/%.o,$(COMPILED))
 

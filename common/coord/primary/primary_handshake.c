@@ -371,7 +371,7 @@ int primary_accept(struct replica *replica, const struct peer_hello *hello)
 	/* A disk that was rolled back may not list the witness yet. */
 	if (r == 0 && p->state.id != 0)
 		check_memory(p, hello);
-	/* A node of an older release must learn of it too. */
+	/* A node that was left out must learn that whatever its release. */
 	if (r == 0 && primary_has_left_out(p, hello))
 		r = err_set(KV_ENOTFOUND, "'%s' " SURVIVOR_ADVICE, hello->name);
 	if (r == 0)

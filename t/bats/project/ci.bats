@@ -48,6 +48,8 @@ ci() {
 	run -0 ci release mutants network
 	assert_line '1 passed, 0 failed'
 	assert_equal "$(sed 's/.*-g0 \|make -s //' calls)" $'check-network TIER=full\nmutants'
+	run -0 ci release full
+	grep ' check TIER=full$' calls
 	rm calls
 	run -0 ci release
 	grep ' lint-source SINCE=$' calls
