@@ -41,6 +41,11 @@ inside() {
 }
 
 @test "under /usr or /usr/local, it has only files and directories of kv's own" {
+	# The strongest compression takes 15 s, and only the names matter here.
+	mkdir quick
+	printf '#!/bin/sh\nexec gzip -1\n' >quick/libdeflate-gzip
+	chmod +x quick/libdeflate-gzip
+	PATH=$PWD/quick:$PATH
 	for place in usr usr/local; do
 		"$BATS_TEST_DIRNAME/../../cmd/install/dist" "${KV_TEST_DIST%/dist/*}" "/$place" other.tar.gz
 		tar -tf other.tar.gz >names
