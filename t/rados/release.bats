@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # What earlier releases stored in Ceph opens whole, and front ends of the last
 # release work beside those of this one.
-# shellcheck disable=SC2154 # the helper sets variables
+# shellcheck disable=SC2034,SC2154 # the helpers set and read variables
 
 setup_file() {
 	load ../releases/older
