@@ -25,6 +25,9 @@
  * the reserve. Where they have taken part of it anyway, deletions and
  * compaction use what is left, and a refusal says how much is missing.
  *
+ * A disk without free inodes counts as full. The ballast lends a few, and the
+ * sweep begins by merging the smallest segments, which gives them back.
+ *
  * A quota, a lack of descriptors, or a file system that copies on write can
  * fail a write that was admitted. That is no failure of the store: it refuses
  * to grow for a moment, and then tries again.

@@ -123,6 +123,9 @@ struct background {
 	 */
 	uint64_t drops_until_ms;
 	struct compaction *compaction;
+	/* The sequence number that must be durable and revealed before that
+	 * compaction can finish its output, or release its victims; or 0. */
+	uint64_t awaited;
 	struct copy_state copies[COPY_KINDS];
 	struct training_state training;
 	struct tidy_state tidy;

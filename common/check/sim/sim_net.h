@@ -61,6 +61,7 @@ struct sim_options {
 	unsigned patience_ms; /* as in primary.h */
 	size_t uncommitted_max;
 	uint64_t segment_size; /* of the stores; 0: 64 KiB */
+	uint64_t segment_max;  /* to which they may grow; 0: they do not */
 	uint64_t log_keep;     /* bytes; 0: one segment */
 	bool compresses; /* but the second node turns it off when it leads */
 	size_t file_max; /* of simfs; 0: 4 MiB */

@@ -10,6 +10,7 @@
 #include "serve/session/hub_sessions.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #define SEGMENT_SIZE 65536u
 #define MEMORY_MAX ((size_t)2 << 30)
@@ -45,7 +46,7 @@ static int open_server(struct sim_node *n)
 		.now_ms = sim_server_ms,
 		.now_arg = n,
 		.segment_min = size,
-		.segment_max = size,
+		.segment_max = MAX(size, o->segment_max),
 		.create = true,
 		.replicated = !o->masterless && !o->solo,
 		.registers = o->masterless,

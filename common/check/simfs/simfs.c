@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 /* ---- counting, watching, tracing and failing steps ---- */
@@ -108,6 +109,17 @@ void simfs_share(struct simfs *sim)
 	ops = *sim->fs.ops;
 	ops.unlock = sim_unlock;
 	sim->fs.ops = &ops;
+}
+
+void simfs_exhaust_inodes(struct simfs *sim)
+{
+	sim->inodes = sim->now.n;
+}
+
+static uint64_t inodes_left(const struct simfs *sim)
+{
+	return sim->inodes == 0 ? UINT64_MAX
+				: sim->inodes - MIN(sim->inodes, sim->now.n);
 }
 
 void simfs_limit(struct simfs *sim, uint64_t bytes)
@@ -292,9 +304,12 @@ static int simfs_dir_add(struct simfs *sim, const char *path, bool dir,
 
 	if (parent == NULL)
 		return -ENOMEM;
-	if (!simfs_is_dir(sim, parent)) {
+	r = !simfs_is_dir(sim, parent) ? -ENOENT
+	    : inodes_left(sim) == 0    ? -ENOSPC
+				       : 0;
+	if (r != 0) {
 		free(parent);
-		return -ENOENT;
+		return r;
 	}
 	node = simfs_node_new(sim->pool, sim->next_number++, dir);
 	if (node == NULL) {
@@ -869,7 +884,12 @@ static int sim_sync_dir(struct fs *fs, const char *path)
 static uint64_t sim_room(struct fs *fs, const char *path)
 {
 	(void)path;
-	return simfs_left(sim_of(fs));
+	return inodes_left(sim_of(fs)) != 0 ? simfs_left(sim_of(fs)) : 0;
+}
+
+static uint64_t sim_free_inodes(struct fs *fs, const char *)
+{
+	return inodes_left(sim_of(fs));
 }
 
 static bool sim_copies_on_write(struct fs *fs, const char *dir)
@@ -946,6 +966,7 @@ struct simfs *simfs_new_in(struct simfs_pool *pool)
 		.sync_dir = sim_sync_dir,
 		.list = sim_list,
 		.room = sim_room,
+		.free_inodes = sim_free_inodes,
 		.identify = sim_identify,
 		.copies_on_write = sim_copies_on_write,
 	};

@@ -95,6 +95,9 @@ struct fs *simfs_fs(struct simfs *sim);
  * unlinked takes its room until it is closed and unmapped. */
 void simfs_limit(struct simfs *sim, uint64_t bytes);
 
+/* Leaves no free inode: from now on a new file needs that of a removed one. */
+void simfs_exhaust_inodes(struct simfs *sim);
+
 /* Makes fs_is_shared() true, so that a store keeps a ballast.
  * Copies do not inherit it. */
 void simfs_share(struct simfs *sim);

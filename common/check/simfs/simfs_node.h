@@ -130,7 +130,8 @@ struct simfs {
 	uint64_t steps, fired;
 	_Atomic uint64_t page_faults, prefetched, requests; /* simfs_reads() */
 	size_t in_use;
-	uint64_t limit; /* bytes of all files; 0: none */
+	uint64_t limit;	 /* bytes of all files; 0: none */
+	uint64_t inodes; /* of all files and directories; 0: no limit */
 	enum simfs_cow cow;
 	uint64_t copied; /* bytes that overwrites have taken */
 	bool dead;	 /* the power is cut */

@@ -192,6 +192,7 @@ struct simfs *simfs_restart(const struct simfs_cut *cut, const unsigned *choice)
 		return NULL;
 	sim->next_number = cut->sim->next_number;
 	sim->limit = cut->sim->limit;
+	sim->inodes = cut->sim->inodes;
 	r = chosen_names(cut, choice, &names);
 	for (size_t i = 0; r == 0 && i < names.n; i++) {
 		struct simfs_node *node;
@@ -342,6 +343,7 @@ struct simfs *simfs_clone(const struct simfs *sim)
 		goto out;
 	copy->next_number = sim->next_number;
 	copy->limit = sim->limit;
+	copy->inodes = sim->inodes;
 	copy->cow = sim->cow;
 	copy->copied = sim->copied;
 	TAILQ_FOREACH (node, &sim->nodes, link) {

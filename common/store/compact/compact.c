@@ -68,6 +68,7 @@ static void compaction_free(struct store *s, struct compaction *c)
 	for (size_t i = 0; i < c->nvictims; i++)
 		c->victims[i]->victim = c->victims[i]->revived = false;
 	s->work.compaction = NULL;
+	s->work.awaited = 0;
 	s->segs.output = NULL;
 	s->space.copy_bytes = 0;
 	s->space.sweep_ms = store_now(s);
@@ -254,11 +255,11 @@ none:
 static bool may_finish(struct store *s, struct compaction *c)
 {
 	c->out->header.committed =
-		retention_replays(s) ? c->after : s->commit.last_change;
+		retention_replays(s) ? s->work.awaited : s->commit.last_change;
 	/* Opening takes history.freed_ms from it. */
 	c->sealed_ms = s->history.freed_ms;
 	return !pipeline_is_naming(&s->commit) &&
-	       retention_is_settled(s, c->after) &&
+	       retention_is_settled(s, s->work.awaited) &&
 	       segments_make_manifest(&s->segs, c->out, c->manifest,
 				      &c->out->manifest) == 0;
 }
@@ -293,7 +294,7 @@ bool compact_begin(struct store *s)
 		return may_finish(s, c);
 	if (c->phase != RELEASE)
 		return true;
-	if (!retention_is_settled(s, c->after) ||
+	if (!retention_is_settled(s, s->work.awaited) ||
 	    views_reach(s, c->read_until) ||
 	    history_reaches(&s->history, c->read_until) ||
 	    retention_holds_all(s))
@@ -502,7 +503,7 @@ static void switch_end(struct store *s, struct compaction *c)
 	for (size_t i = 0; i < c->nvictims && fs_lost_pages() != c->lost; i++)
 		c->victims[i]->revived = true;
 	c->phase = RELEASE;
-	c->after = c->read_until = s->commit.applied;
+	s->work.awaited = c->read_until = s->commit.applied;
 	for (size_t i = 0; i < c->nvictims; i++)
 		if (c->victims[i]->live != 0 && !c->victims[i]->revived)
 			c->read_until = UINT64_MAX;

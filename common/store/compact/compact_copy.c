@@ -374,5 +374,5 @@ void compact_copy_end(struct store *s, struct compaction *c)
 		c->victims[i]->revived |= c->damaged[i];
 	merge_end(&c->merge);
 	c->phase = FINISH;
-	c->after = s->commit.applied;
+	s->work.awaited = s->commit.applied;
 }

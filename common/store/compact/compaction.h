@@ -83,9 +83,6 @@ struct compaction {
 	struct buf moves;	 /* of struct move */
 	size_t switched;
 
-	/* FINISH, RELEASE: the sequence number that must
-	 * be durable and revealed first. */
-	uint64_t after;
 	/* RELEASE: newer views and deleted ranges have no item of a victim. */
 	uint64_t read_until;
 	uint64_t spare_size; /* that makes a victim a spare */

@@ -405,7 +405,10 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 		n++;
 	}
 	if (n != 0 && !failed && space_is_wanted(s)) {
-		taken = take_any(s, list, n, victims, max);
+		if (s->space.lacks_inodes)
+			taken = take_small(s, list, n, victims, max);
+		if (taken == 0)
+			taken = take_any(s, list, n, victims, max);
 	} else if (n != 0 && (failed || waste != 0 ||
 			      (garbage > GARBAGE_PART * used &&
 			       garbage >= (double)s->options.segment_min))) {

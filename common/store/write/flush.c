@@ -101,6 +101,15 @@ static bool is_plain(const struct store *s, const struct group *g)
 	       commit_counts(s, g->nundo) && !is_import(s, g);
 }
 
+/* The entries of a replicated log cannot be refused. If compaction waits for
+ * them, they inherit its priority, or each would wait for the other. */
+static enum ballast_priority log_priority(const struct store *s)
+{
+	return !commit_is_local(s) && s->commit.durable < s->work.awaited
+		       ? BALLAST_COMPACTION
+		       : BALLAST_LOG;
+}
+
 struct store_flush *store_flush_begin(struct store *s)
 {
 	struct group *g = TAILQ_FIRST(&s->commit.groups);
@@ -143,8 +152,9 @@ struct store_flush *store_flush_begin(struct store *s)
 			g->seg->header.size =
 				store_segment_size(s, g->seg->tail);
 		if (g->spare.path == NULL)
-			space_claim(s, g->seg->header.size, BALLAST_LOG);
-		job->lacks_inode = s->space.owes_inodes;
+			space_claim(s, g->seg->header.size, log_priority(s));
+		job->lacks_inode =
+			s->space.owes_inodes && log_priority(s) == BALLAST_LOG;
 		job->allocates =
 			space_allocates(s) ||
 			(g->seg->header.size > FILLED_MAX && !s->space.tight);
@@ -550,7 +560,7 @@ static bool make_room(struct store *s, const struct store_flush *job)
 	    (!(g->landed || g->attempts != 0 || g->shrinks) ||
 	     bytes > s->space.sum.least))
 		return false;
-	return space_free(s, bytes, BALLAST_LOG) ||
+	return space_free(s, bytes, log_priority(s)) ||
 	       (job->starved && store_give_room(s));
 }
 

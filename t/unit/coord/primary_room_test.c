@@ -150,7 +150,73 @@ static void a_full_leader_hands_over_while_an_addition_waits(void)
 	finish();
 }
 
-TEST_MAIN(T(a_full_leader_hands_over_while_an_addition_waits),
+static void exhaust_inodes(void)
+{
+	for (unsigned node = 1; node <= 3; node++)
+		simfs_exhaust_inodes(sim_disk(net, node));
+}
+
+/* Deletes every `stride`th of 50 keys. */
+static int delete_some(unsigned first, unsigned stride)
+{
+	char names[50][16];
+	struct change changes[50];
+	const struct request req = {
+		.op = OP_DELETE, .changes = changes, .nchanges = 50};
+
+	for (unsigned i = 0; i < 50; i++) {
+		snprintf(names[i], sizeof(names[i]), "k%u",
+			 first + (i * stride));
+		changes[i] = (struct change){.kind = CHANGE_DELETE,
+					     .key = slice_str(names[i])};
+	}
+	return outcome(sim_submit(net, leader(), &req));
+}
+
+static int write_small(unsigned number)
+{
+	static char value[200];
+	char key[16];
+
+	memset(value, 'v', sizeof(value) - 1);
+	snprintf(key, sizeof(key), "k%u", number);
+	return outcome(begin_set(leader(), key, value));
+}
+
+/* Compaction waits for entries to be durable, and those need a new segment. */
+static void deleting_frees_inodes_while_a_node_is_down(void)
+{
+	for (uint64_t seed = 4; seed <= 36; seed += 4) {
+		unsigned n = 0;
+
+		begin_with((struct sim_options){.seed = seed,
+						.members = 3,
+						.ballast = true,
+						.jobs = true,
+						.segment_max = 1u << 20});
+		for (; n < 1500; n++)
+			CHECK_INT(write_small(n), 0);
+		sim_run_ms(net, 1000);
+		sim_crash(net, follower(), SIM_KILL);
+		exhaust_inodes();
+		for (unsigned end = n + 1000; n < end && write_small(n) == 0;)
+			n++;
+		exhaust_inodes();
+		for (unsigned i = 0; i < 4; i++)
+			for (unsigned first = 0; first < n; first += 200)
+				CHECK_INT(delete_some(first + i, 4), 0);
+		for (unsigned i = 0, refused = 0; i < 500; i++) {
+			while (write_small(i) != 0) {
+				CHECK(++refused < 10);
+				sim_run_ms(net, 1000);
+			}
+		}
+		finish();
+	}
+}
+
+TEST_MAIN(T_FULL(deleting_frees_inodes_while_a_node_is_down),
+	  T(a_full_leader_hands_over_while_an_addition_waits),
 	  T(a_full_copy_on_write_disk_fails_no_node),
 	  T(a_sync_that_finds_no_space_fails_no_node),
 	  T_FULL(a_full_leader_refuses_nothing_that_others_have_room_for),
