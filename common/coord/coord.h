@@ -167,6 +167,7 @@ static inline void coord_tick(struct coord *c, uint64_t now_ms)
 	if (c->exec.awaits_sweep) {
 		c->exec.awaits_sweep = false;
 		executor_unblock(&c->exec);
+		c->exec.due = true;
 	}
 	if (c->ops->tick != NULL)
 		c->ops->tick(c, now_ms);

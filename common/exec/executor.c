@@ -17,6 +17,8 @@
 
 /* A write waits so long for compaction, which is less than clients do. */
 #define SWEEP_WAIT_MS 3000u
+/* The end of a long transaction unblocks all requests, itself included. */
+constexpr unsigned SWEEP_RETRY_MS = 20;
 
 #define TO(state) (1u << PENDING_##state)
 #define TO_TURN (TO(PAUSED) | TO(DUE))
@@ -338,6 +340,8 @@ static bool awaits_sweep(struct executor *e, const struct store *s,
 	w = executor_keep(e, req, PENDING_BLOCKED, fn, arg);
 	if (w != NULL && w->sweep_ms == 0)
 		w->sweep_ms = now;
+	if (w != NULL)
+		w->retry_ms = now + SWEEP_RETRY_MS;
 	e->awaits_sweep = true;
 	return true;
 }
@@ -390,7 +394,8 @@ void executor_resume(struct executor *e, uint64_t now_ms)
 
 	for (w = TAILQ_FIRST(&e->lists[PENDING_PAUSED]); w != NULL; w = after) {
 		after = TAILQ_NEXT(w, next);
-		if (w->loop != e->loop ||
+		e->awaits_sweep |= now_ms < w->retry_ms;
+		if (w->loop != e->loop || now_ms < w->retry_ms ||
 		    (w->needs_room && limit_reply(w, true)))
 			continue;
 		if (w->progress.done != 0)

@@ -51,6 +51,7 @@ struct pending {
 	bool may_pause;
 	bool needs_room; /* PENDING_PAUSED: its reply did not fit the budget */
 	uint64_t sweep_ms; /* since when it waits for disk space; or 0 */
+	uint64_t retry_ms; /* ... and the earliest time of its next try */
 	struct progress progress;
 	struct long_txn *txn; /* of PENDING_LONG and PENDING_APPLIES */
 };
@@ -93,7 +94,7 @@ struct executor {
 	/* For the loop, which clears them. It is to call coord_resume() and
 	 * start the fetches: soon; on every loop. */
 	bool due, wakes_all;
-	bool awaits_sweep;    /* a request does: the next tick unblocks it */
+	bool awaits_sweep;    /* a request does: the next tick looks at it */
 	uint64_t advanced_ms; /* the last step of a long write */
 };
 
