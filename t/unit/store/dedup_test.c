@@ -324,7 +324,32 @@ static void a_recorded_refusal_still_says_that_the_lock_is_lost(void)
 	finish();
 }
 
+static void a_recorded_refusal_of_an_unfenced_write_blames_no_lock(void)
+{
+	struct change c = {.key = slice_str("a"),
+			   .value = slice_str("2"),
+			   .condition = KV_IF_ABSENT};
+	struct request req = {
+		.op = OP_SET,
+		.changes = &c,
+		.nchanges = 1,
+		.once = {slice_str("0123456789abcdef"), 1, true},
+	};
+
+	fresh(true);
+	CHECK_INT(set("a", "1"), 0);
+	for (unsigned i = 0; i < 2; i++) {
+		struct reply r = execute(&req);
+
+		CHECK_INT(r.code, KV_ECONDITION);
+		CHECK_INT(r.cause, CAUSE_NONE);
+		CHECK_INT(r.wrote, i == 0);
+	}
+	finish();
+}
+
 TEST_MAIN(T(a_recorded_refusal_still_says_that_the_lock_is_lost),
+	  T(a_recorded_refusal_of_an_unfenced_write_blames_no_lock),
 	  T(a_late_copy_does_not_follow_a_retry_without_effect),
 	  T(a_write_asked_for_again_is_done_once),
 	  T(a_node_does_a_write_once_too),
