@@ -245,6 +245,7 @@ static void turn(void)
 struct answer {
 	bool is_done, stale;
 	int code;
+	enum cause cause;
 	uint64_t total, lag, lag_ms;
 	size_t nhits;
 	char text[ERR_TEXT_MAX]; /* "key=value[snippet] ...", or the error */
@@ -272,6 +273,7 @@ static void on_reply(void *arg, const struct request *req,
 	*a = (struct answer){.is_done = true,
 			     .stale = reply->stale,
 			     .code = reply->code,
+			     .cause = reply->cause,
 			     .total = reply->count,
 			     .lag = reply->lag,
 			     .lag_ms = reply->lag_ms,
@@ -533,6 +535,27 @@ static void a_full_disk_loses_no_change(void)
 	end();
 }
 
+/* By that cause, a client knows to ask for smaller pages. */
+static void a_reply_over_the_limit_is_refused_with_its_cause(void)
+{
+	static char value[4096] = "apple";
+	struct search_query query = words("apple", 1);
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
+				    .search = &query,
+				    .reply_max = sizeof(value) / 2};
+	struct answer a = {};
+
+	begin();
+	memset(value + strlen(value), ' ', sizeof(value) - sizeof("apple"));
+	put("a", value);
+	query.values = true;
+	coord_submit(mirror, &req, on_reply, &a);
+	await(&a);
+	CHECK_INT(a.code, KV_ETOOBIG);
+	CHECK_INT(a.cause, CAUSE_REPLY_LIMIT);
+	end();
+}
+
 static void waiting_searches_fail_when_the_server_stops(void)
 {
 	struct answer current, stale;
@@ -557,4 +580,5 @@ TEST_MAIN(T(a_search_waits_for_the_writes_before_it),
 	  T(a_restart_resumes_and_other_prefixes_rebuild),
 	  T(a_copy_of_another_store_is_replaced),
 	  T(a_full_disk_loses_no_change),
+	  T(a_reply_over_the_limit_is_refused_with_its_cause),
 	  T(waiting_searches_fail_when_the_server_stops))
