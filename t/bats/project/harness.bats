@@ -40,6 +40,21 @@ program() {
 	assert_line '3 passed, 0 failed'
 }
 
+@test "under a sanitizer, the quick tier runs a suite with the tag sanitize whole" {
+	for tags in full full,threads,sanitize; do
+		suite "${tags##*,}.bats" <<<'test slow { true; }'
+		sed -i "1i # bats file_tags=$tags" "${tags##*,}.bats"
+	done
+	program plain 'ok 1'
+	echo 'gcc -O2' >flags
+	run -0 run_files quick ./plain ./full.bats ./sanitize.bats
+	assert_line '1 passed, 0 failed'
+	echo 'clang -fsanitize=address' >flags
+	run -0 run_files quick ./plain ./full.bats ./sanitize.bats
+	assert_line '2 passed, 0 failed'
+	assert_line --partial 'sanitize: ok 1 slow'
+}
+
 @test "a quick run and the rest run each test once, and again what was skipped or sampled" {
 	for name in plain skips; do
 		suite $name.bats <<-END
