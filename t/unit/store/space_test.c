@@ -283,5 +283,62 @@ static void an_atomic_write_of_half_the_disk_is_refused_with_advice(void)
 	simfs_free(sim);
 }
 
+static unsigned count_segments(void)
+{
+	unsigned n = 0;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		n++;
+	return n;
+}
+
+/* Rewriting the one segment with a dead item would give no inode back. */
+static void without_inodes_the_sweep_begins_with_a_merge(void)
+{
+	static char value[4 * SEGMENT], name[16];
+	struct change c = {.key = slice_str("large"),
+			   .value = slice_of(value, sizeof(value))};
+	const struct request req = {.op = OP_SET, .changes = &c, .nchanges = 1};
+	unsigned key = 0, before;
+	bool has_begun = false;
+
+	trial = (struct trial){
+		.role = STORE_SERVER, .key_len = 10, .value_len = 990};
+	now_ms = 1700000000000;
+	sim = simfs_new(0);
+	simfs_share(sim);
+	simfs_limit(sim, 1u << 30);
+	open_store();
+	/* A merge may be as large as the largest segment. */
+	CHECK_INT(write_changes(&req), 0);
+	for (; count_segments() < 6; key++)
+		CHECK_INT(change_keys(&key, 1, false, 0), 0);
+	CHECK_INT(change_keys(&(unsigned){40}, 1, true, 0), 0);
+	simfs_exhaust_inodes(sim);
+	space_look(s);
+	c.value.len = trial.value_len;
+	do {
+		CHECK(key < KEYS_MAX);
+		c.key = key_of(key++, name);
+	} while (try_write(&req) == 0);
+	before = count_segments();
+	CHECK(space_is_wanted(s));
+	for (unsigned i = 0; !has_begun || s->work.compaction != nullptr; i++) {
+		struct store_task *task = store_task_begin(s);
+
+		CHECK(i < 1000);
+		has_begun |= s->work.compaction != nullptr;
+		if (task != nullptr) {
+			store_task_run(task);
+			CHECK_INT(store_task_end(s, task), 0);
+		}
+		now_ms += 100;
+	}
+	CHECK(count_segments() < before);
+	CHECK_INT(store_close(s), 0);
+	simfs_free(sim);
+}
+
 TEST_MAIN(T_FULL(removing_keys_always_frees_the_disk),
+	  T(without_inodes_the_sweep_begins_with_a_merge),
 	  T(an_atomic_write_of_half_the_disk_is_refused_with_advice))
