@@ -36,6 +36,15 @@ static size_t own_escape(const char *p, const char *end)
 /* A:, B: and Q: label paragraphs more often than drives. */
 #define DRIVE_LETTERS "CDEFGHIJKLMNOPRSTUVWXYZcde"
 
+/* As in "Part I:\nThe end": the letter follows a word, and what follows the
+ * escape would make a folder's name such as "nThe". */
+static bool follows_heading(struct slice text, const char *p)
+{
+	return p - text.data >= 4 && p[-3] == ' ' &&
+	       (isalpha((unsigned char)p[-4]) || (signed char)p[-4] < 0) &&
+	       !is_octal(p[1]) && !islower((unsigned char)p[2]);
+}
+
 /* As in C:\temp, but not in the YAML "c:\n  b". */
 static bool follows_drive(struct slice text, const char *p)
 {
@@ -48,7 +57,8 @@ static bool follows_drive(struct slice text, const char *p)
 		((signed char)p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
 		 p[-3] != '\\' && p[-3] != '_')) &&
 	       (at < 4 || p[-4] != '\\') && at + 2 < text.len && p[1] != '\\' &&
-	       (isalnum((unsigned char)p[2]) || (signed char)p[2] < 0);
+	       (isalnum((unsigned char)p[2]) || (signed char)p[2] < 0) &&
+	       !follows_heading(text, p);
 }
 
 /* Adjacent octal escapes show binary data, which has drive letters by chance.

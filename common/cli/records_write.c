@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/text.h"
+#include "cli/dump.h"
 #include "proto/json/json.h"
 #include "proto/json/json_item.h"
 #include "proto/json/json_part.h"
@@ -204,6 +205,10 @@ static void write_key(struct buf *out, struct slice key)
 	if (slice_has_prefix(key, slice_str(TEXT_BOM))) {
 		buf_append_str(out, "\\357\\273\\277");
 		key = text_without_bom(key);
+	} else if (slice_has_prefix(key, slice_str(DUMP_BEGIN))) {
+		/* And it would take this for a dump. */
+		buf_printf(out, "\\%03o", (unsigned)DUMP_BEGIN[0]);
+		key = slice_from(key, 1);
 	}
 	record_escape(out, key);
 }

@@ -84,6 +84,14 @@ static bool key_is_position(const struct source *s, const struct csv_header *h)
 	return key != NULL && strtonum(key, 1, (long long)h->columns, NULL);
 }
 
+/* A file named .tsv with two columns is also what kv-get lists. */
+static bool may_be_pairs(const struct source *s, const struct csv *c)
+{
+	return s->options->named == NAMED_TSV &&
+	       s->options->format == INPUT_TSV && c->layout.numbers_rows &&
+	       c->header.columns == 2;
+}
+
 static int begin(struct source *s, struct csv *c)
 {
 	int r = 0;
@@ -105,6 +113,11 @@ static int begin(struct source *s, struct csv *c)
 	if (r != 1)
 		return r;
 	r = csv_header_take(s, &c->header, &c->rows.row);
+	if (r == 0 && may_be_pairs(s, c))
+		return source_fail(s, KV_EDATA,
+				   "this row may be a header or a record: add "
+				   "--key @row if it is the header of a sheet, "
+				   "or --format tsv for keys and values");
 	if (r == 0 && (c->layout.is_guess || key_is_position(s, &c->header)))
 		r = csv_header_doubt(s, &c->header, c->layout.header_has_data);
 	if (r == 0 && c->layout.header_is_plain)
@@ -572,6 +585,7 @@ static int next_csv(struct source *s, void *state, struct change *out)
 
 	if (!c->rows.is_open) {
 		r = begin(s, c);
+		s->is_sheet = c->header.names.n != 0;
 		/* Keys and values are assignments if the user has said so. */
 		s->has_rows |=
 			c->header.key_names != NULL ||

@@ -42,6 +42,7 @@ struct source {
 	unsigned warned;
 	bool numbers_rows;	/* keys contain the number of their record */
 	bool has_rows;		/* records are rows, so no key may repeat */
+	bool is_sheet;		/* CSV with the names of its columns */
 	bool is_checked;	/* a first pass has found that none does */
 	struct hash_index seen; /* the halves of the hashes of keys */
 

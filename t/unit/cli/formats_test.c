@@ -295,15 +295,115 @@ static void line_ends_and_marks(void)
 		  TEXT_BOM "a=\\r\\n|");
 }
 
-static void a_key_that_begins_with_a_byte_order_mark_reads_back(void)
+/* Pieces of what some reader treats specially. */
+static struct slice awkward_text(struct buf *b, size_t least)
 {
-	struct item item = {.key = slice_str(TEXT_BOM "k"),
-			    .value = slice_str("v")};
-	struct buf line = {0};
+	static const char *const pieces[] = {"a",
+					     "key",
+					     "value",
+					     "Name",
+					     "7",
+					     "1.5",
+					     " ",
+					     "\t",
+					     "\n",
+					     "\r",
+					     "\\",
+					     "\\N",
+					     "\"",
+					     "#",
+					     ",",
+					     ";",
+					     "=",
+					     "sep=",
+					     "C:",
+					     "Part I:",
+					     "temp",
+					     "The",
+					     "{",
+					     "}",
+					     "[",
+					     "]",
+					     "{\"kv_dump\":",
+					     "{\"at\":\"",
+					     ",\"change\":\"",
+					     "set",
+					     TEXT_BOM,
+					     "\xff\xfe",
+					     "\xc3\xa9",
+					     "\x01",
+					     "\x1f\x8b\x08",
+					     "BZh91AY&SY",
+					     "\x7f",
+					     "\xc2\x85",
+					     "\x1a"};
 
-	record_write(&line, RECORD_LINES, &item, false);
-	CHECK_STR(load(AS(TSV), buf_slice(&line)), TEXT_BOM "k=v|");
-	buf_release(&line);
+	buf_clear(b);
+	for (size_t n = least + random_below(&seed, 4); n != 0; n--) {
+		size_t i = random_below(&seed, countof(pieces) + 1);
+
+		if (i == countof(pieces))
+			buf_append_char(b, '\0');
+		else
+			buf_append_str(b, pieces[i]);
+	}
+	return buf_slice(b);
+}
+
+static void a_listing_loads_unchanged_or_is_refused(void)
+{
+	const struct reader_options stated = {.has_format = true};
+	const struct reader_options named = {.named = NAMED_TSV};
+	struct buf key = {}, value = {}, listing = {}, wanted = {};
+
+	whole = true;
+	for (unsigned round = 0; round < test_rounds(6000); round++) {
+		const char *got;
+
+		buf_clear(&listing);
+		buf_clear(&wanted);
+		for (size_t n = 1 + random_below(&seed, 4); n != 0; n--) {
+			const struct item item = {
+				awkward_text(&key, 1),
+				.value = awkward_text(&value, 0)};
+
+			CHECK_INT(record_write(&listing, RECORD_LINES, &item,
+					       false),
+				  0);
+			append_record(&wanted, item.key, item.value);
+		}
+		buf_append_char(&wanted, '\0');
+		CHECK_STR(load(stated, buf_slice(&listing)), wanted.data);
+		/* A file's header "key<tab>value" is none of its records. */
+		got = load(round % 2 != 0 ||
+					   strstr(wanted.data, "value") != NULL
+				   ? AS(TSV)
+				   : named,
+			   buf_slice(&listing));
+		if (got == result.data)
+			CHECK_STR(got, wanted.data);
+	}
+	whole = false;
+	buf_release(&key);
+	buf_release(&value);
+	buf_release(&listing);
+	buf_release(&wanted);
+}
+
+static void a_tsv_file_of_two_columns_is_never_guessed_to_be_a_sheet(void)
+{
+	const char *codes = "default\tunknown\n200\tOK\n404\tNot Found\n";
+	struct reader_options o = {};
+
+	reader_choose_format(&o, "absent.tsv");
+	FAILS(o, codes, "--key @row");
+	FAILS(o, "name\ttotal\nada\t1\n", "--format tsv");
+	READS(o, "a\t1\nb\t2\n", "a=1|b=2|");
+	READS(o, "key\tvalue\na\t1\n", "a=1|");
+	HAS(load(o, slice_str("name\tcity\ttotal\nada\tyork\t1\n")), "0001={");
+	o.key_column = "@row";
+	reader_choose_format(&o, "absent.tsv");
+	HAS(load(o, slice_str(codes)), "0002={\"default\":404,");
 }
 
 static void a_late_line_feed_is_not_misread(void)
@@ -342,6 +442,10 @@ static void unescaped_input_is_refused(void)
 	FAILS(AS(TSV), "a\t{\"t\":\"1\\n2\"}\n", "invalid JSON");
 	READS(AS(TSV), "a\tQ:\\nwhat\\nPlan A:\\tgo\n",
 	      "a=Q:\\nwhat\\nPlan A:\\tgo|");
+	READS(AS(TSV), "a\tPart I:\\nThe end\nb\tVitamin D:\\n20 ug\n",
+	      "a=Part I:\\nThe end|b=Vitamin D:\\n20 ug|");
+	FAILS(AS(TSV), "a\tOpen D:\\notes\n", "unescaped");
+	FAILS(AS(TSV), "a\tD:\\n8n\n", "unescaped");
 	READS(AS(TSV), "a\tC:\\tx\\001\\002\n", "a=C:\\tx\\001\\002|");
 	READS(AS(TSV), "a\tC:\\\\temp x:\\n  y: 1\\ny:\\n\\001\n",
 	      "a=C:\\\\temp x:\\n  y: 1\\ny:\\n\\001|");
@@ -536,7 +640,8 @@ static void exports_of_consul_and_etcd(void)
 }
 
 TEST_MAIN(T(every_format_survives_every_way_of_saving), T(line_ends_and_marks),
-	  T(a_key_that_begins_with_a_byte_order_mark_reads_back),
+	  T(a_listing_loads_unchanged_or_is_refused),
+	  T(a_tsv_file_of_two_columns_is_never_guessed_to_be_a_sheet),
 	  T(a_late_line_feed_is_not_misread), T(what_is_not_text_is_named),
 	  T(unescaped_input_is_refused), T(another_format_is_named),
 	  T(csv_layouts), T(csv_rows_become_objects),
