@@ -5,32 +5,32 @@
 #include "kv-backup_parts.h"
 
 #include "backup/report.h"
-#include "backup/restore_note.h"
 #include "backup/verify.h"
 #include "base/clock.h"
 #include "base/parse.h"
 #include "cli/dump.h"
 #include "cli/options.h"
+#include "cli/prefix.h"
 #include "client/client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
-#define USAGE                                                               \
-	"usage: kv-backup [options] [--follow] [--keep DURATION] ARCHIVE\n" \
-	"       kv-backup [options] --restore [--at TIME] [-p PREFIX] "     \
-	"ARCHIVE\n"                                                         \
-	"       kv-backup --dump [--at TIME] [-p PREFIX] ARCHIVE\n"         \
-	"       kv-backup --list | --verify | --log KEY ARCHIVE\n"          \
-	"       kv-backup --prune --keep DURATION ARCHIVE\n"                \
-	"\n"                                                                \
-	"Backs a store up into the directory ARCHIVE: all of it the first " \
-	"time,\n"                                                           \
-	"then only the changes. The second example restores the latest "    \
-	"state.\n"                                                          \
-	"\nExamples:\n"                                                     \
-	"  $ kv-backup archive\n"                                           \
+#define USAGE                                                                  \
+	"usage: kv-backup [options] [--follow] [--keep DURATION] ARCHIVE\n"    \
+	"       kv-backup [options] --restore [--at TIME] [-p P | --key KEY] " \
+	"ARCHIVE\n"                                                            \
+	"       kv-backup --dump [--at TIME] [-p P | --key KEY] ARCHIVE\n"     \
+	"       kv-backup --list | --verify | --log KEY ARCHIVE\n"             \
+	"       kv-backup --prune --keep DURATION ARCHIVE\n"                   \
+	"\n"                                                                   \
+	"Backs a store up into the directory ARCHIVE: all of it the first "    \
+	"time,\n"                                                              \
+	"then only the changes. The second example restores the latest "       \
+	"state.\n"                                                             \
+	"\nExamples:\n"                                                        \
+	"  $ kv-backup archive\n"                                              \
 	"  $ kv-backup -d copy --restore archive\n"
 
 /* A plain number could be meant as days. */
@@ -51,10 +51,28 @@ static int take_moment(void *context, const char *text)
 	return moment_parse("--at", text, clock_wall_ms() / 1000, &job->at);
 }
 
-static int read_options(struct options *o, struct job *job, int argc,
-			char **argv)
+static int take_name(struct job *job, const char *name, bool is_key)
 {
-	bool actions[VERIFY + 1] = {0};
+	if (job->name.data != NULL && job->scope.is_key != is_key)
+		return err_set(KV_EUSAGE,
+			       "--key and --prefix are mutually exclusive");
+	job->name = job->scope.prefix = slice_str(name);
+	job->scope.is_key = is_key;
+	return is_key ? client_check_key(job->name) : 0;
+}
+
+static int take_prefix(void *job, const char *prefix)
+{
+	return take_name(job, prefix, false);
+}
+
+static int take_key(void *job, const char *key)
+{
+	return take_name(job, key, true);
+}
+
+static void add_options(struct options *o, struct job *job, bool *actions)
+{
 	const struct option_row rows[] = {
 		{"follow", 'f', NULL, "back up continuously, until SIGTERM",
 		 .given = &job->follow},
@@ -70,24 +88,31 @@ static int read_options(struct options *o, struct job *job, int argc,
 		 .given = &actions[PRUNE]},
 		{"restore", 0, NULL,
 		 "make the store equal to the latest state, and print the "
-		 "position that undoes that",
+		 "--at that undoes that",
 		 .given = &actions[RESTORE]},
 		{"force", 0, NULL,
 		 "with --restore, also as -f: replace the keys of another "
 		 "store",
 		 .given = &job->force},
+		{"dry-run", 0, NULL,
+		 "with --restore: list the keys that would change; exit 1 if "
+		 "any",
+		 .given = &job->dry_run},
 		{"dump", 0, NULL, "print the latest state as a dump",
 		 .given = &actions[DUMP]},
 		{"at", 0, "TIME",
 		 "the state at an ISO 8601 time, @SECONDS, '10 minutes ago', "
-		 "or a position",
-		 .given = &job->selects, .text = &job->at_text,
-		 .take = take_moment},
+		 "a position, or undo:N",
+		 .given = &job->selects, .take = take_moment},
 		{"choice", 0, "N",
 		 "which of the listed states, if TIME has several",
 		 .small = &job->choice, .min = 1},
 		{"prefix", 'p', "P", "only the keys that begin with P",
-		 .given = &job->selects, .slice = &job->prefix},
+		 .given = &job->selects, .take = take_prefix},
+		{"any-suffix", 0, NULL, ANY_SUFFIX_HELP,
+		 .given = &job->any_suffix},
+		{"key", 0, "KEY", "only this key", .given = &job->selects,
+		 .take = take_key},
 		{"list", 'l', NULL, "print the times that can be restored",
 		 .given = &actions[LIST]},
 		{"log", 0, "KEY", "print each value of KEY, with its time",
@@ -102,6 +127,14 @@ static int read_options(struct options *o, struct job *job, int argc,
 	options_add(o, rows, job);
 	options_add_database(o, &job->database);
 	options_add_client(o, &job->where, NULL);
+}
+
+static int read_options(struct options *o, struct job *job, int argc,
+			char **argv)
+{
+	bool actions[VERIFY + 1] = {0};
+
+	add_options(o, job, actions);
 	options_parse(o, argc, argv);
 	for (enum action action = PRUNE; action <= VERIFY; action++) {
 		if (actions[action] && job->action != BACK_UP)
@@ -145,15 +178,20 @@ static int check_job(const struct job *job, size_t operands)
 	else if (job->prunes && job->action != BACK_UP && job->action != PRUNE)
 		why = "--keep requires a backup or --prune";
 	else if (job->selects && job->action != DUMP && job->action != RESTORE)
-		why = "--at and --prefix require --restore or --dump";
-	else if (job->action == RESTORE && job->prefix.data != NULL &&
-		 job->prefix.len == 0)
+		why = "--at, --key and --prefix require --restore or --dump";
+	else if (job->action != RESTORE && (job->dry_run || job->any_suffix))
+		why = "--dry-run and --any-suffix require --restore";
+	else if (job->any_suffix &&
+		 (job->name.data == NULL || job->scope.is_key))
+		why = "--any-suffix requires --prefix";
+	else if (job->action == RESTORE && job->name.data != NULL &&
+		 job->name.len == 0)
 		why = "the prefix is empty: omit it to restore all keys";
 	else if (job->choice != 0 && job->at.kind == MOMENT_LATEST)
 		why = "--choice requires --at";
 	else if (job->database.chosen && job->action != DUMP &&
-		 job->action != LOG)
-		why = "--db requires --dump or --log";
+		 job->action != LOG && !job->scope.is_key)
+		why = "--db requires --dump, --key or --log";
 	else if (job->json && job->action != LIST && job->action != LOG)
 		why = "--json requires --list or --log";
 	if (why != NULL)
@@ -197,9 +235,7 @@ static int read_archive(const struct job *job, struct out *out)
 	int r = archive_list_some(&a);
 
 	if (r == 0 && job->action == DUMP)
-		r = report_dump(&a, restore_note_resolve(&a, job->at),
-				job->prefix, database_is_0(&job->database),
-				out);
+		r = report_dump(&a, job->at, job->scope, out);
 	else if (r == 0 && job->action == LIST)
 		r = report_periods(&a, job->json, out);
 	else if (r == 0 && job->action == LOG)
@@ -222,10 +258,14 @@ int main(int argc, char **argv)
 	r = read_options(&o, &job, argc, argv);
 	if (r == 0)
 		r = check_job(&job, o.noperands);
+	if (r == 0)
+		r = moment_choose(&job.at, &job.choice);
+	job.scope.database_0 =
+		job.action == DUMP && database_is_0(&job.database);
 	if (r == 0 && !database_is_0(&job.database))
-		r = database_prefix_of(&job.database, job.action == LOG
-							      ? &job.key
-							      : &job.prefix);
+		r = database_prefix_of(&job.database,
+				       job.action == LOG ? &job.key
+							 : &job.scope.prefix);
 	if (r != 0)
 		return options_fail(&o, r);
 	job.archive = o.operands[0];
@@ -233,7 +273,7 @@ int main(int argc, char **argv)
 	if (job.action == DUMP)
 		out_write_ahead(&out, DUMP_BEGIN);
 	if (job.action == BACK_UP || job.action == PRUNE)
-		r = write_archive(&job, 0);
+		r = write_archive(&job);
 	else if (job.action == RESTORE)
 		r = restore_archive(&job, &out);
 	else

@@ -4,7 +4,7 @@
  * Each is taken twice. On NFS only the lock on a file reaches other hosts. The
  * lock on the directory needs no disk space, and is what release 0.3.0 takes.
  * NFS turns flock(2) into a lock on all bytes, so the file has fcntl(2) locks
- * only, on one byte for the writer and another for readers.
+ * only, on one byte each for the writer, for readers and for undo files.
  */
 #include "kv-backup_parts.h"
 
@@ -17,7 +17,7 @@
 
 #define LOCK_FILE "lock"
 
-enum { WRITER_BYTE, READER_BYTE };
+enum { WRITER_BYTE, READER_BYTE, UNDO_BYTE };
 
 static struct flock byte_lock(short type, off_t byte)
 {
@@ -80,6 +80,18 @@ int lock_for_writing(struct archive_lock *lock, const char *dir)
 	return fstat(lock->file, &st) == 0 && st.st_nlink != 0
 		       ? 0
 		       : refuse(dir, EWOULDBLOCK);
+}
+
+int lock_for_undo(struct archive_lock *lock, const char *dir)
+{
+	struct flock byte = byte_lock(F_WRLCK, UNDO_BYTE);
+
+	*lock = (struct archive_lock){.dir = open_dir(dir), .file = -1};
+	if (lock->dir >= 0)
+		lock->file = create_file(lock->dir);
+	return lock->file >= 0 && fcntl(lock->file, F_OFD_SETLKW, &byte) == 0
+		       ? 0
+		       : err_sys(errno, "cannot lock the archive '%s'", dir);
 }
 
 /* For reading only, since an archive may be read-only. */

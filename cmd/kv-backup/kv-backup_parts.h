@@ -6,6 +6,7 @@
 
 #include "backup/archive.h"
 #include "backup/moment.h"
+#include "backup/scope.h"
 #include "cli/database.h"
 
 enum action { BACK_UP, PRUNE, RESTORE, DUMP, LIST, LOG, VERIFY };
@@ -18,10 +19,12 @@ struct job {
 	uint64_t interval_ms; /* 0: the default */
 	uint64_t keep;	      /* seconds, if it prunes */
 	struct moment at;
-	const char *at_text; /* or NULL */
 	unsigned choice;
-	struct slice prefix, key;
-	bool follow, new_base, prunes, selects, json, force;
+	struct scope scope;
+	struct slice name; /* of the scope, as it was typed */
+	struct slice key;  /* of LOG */
+	bool follow, new_base, prunes, selects, json, force, any_suffix,
+		dry_run;
 };
 
 /* For archive_release(). */
@@ -34,6 +37,8 @@ struct archive_lock {
 
 /* Makes this the only writer. 0 or KV_E...; unlock() it in either case. */
 int lock_for_writing(struct archive_lock *lock, const char *dir);
+/* Waits until no other restore is saving an undo file. Errors as above. */
+int lock_for_undo(struct archive_lock *lock, const char *dir);
 /* Keeps pruning from removing files, where that is possible. */
 struct archive_lock lock_for_reading(const char *dir);
 void unlock(struct archive_lock *lock);
@@ -41,12 +46,18 @@ void unlock(struct archive_lock *lock);
 void remove_unused(const struct archive_lock *lock, struct archive *a);
 bool has_readers(const struct archive *a);
 
-/* Takes a backup, prunes, or both. `owner` as in struct archive. 0 or KV_E...
- * with err_text(). */
-int write_archive(const struct job *job, uid_t owner);
+/* Takes a backup, prunes, or both. 0 or KV_E... with err_text(). */
+int write_archive(const struct job *job);
 
-/* Prints the moment that undoes it, if there is one. Errors as above. */
+/* Prints the name of the state that undoes it, if there is one; or for a dry
+ * run the differences. Errors as above. */
 struct out;
 int restore_archive(const struct job *job, struct out *out);
+
+/* These add a command to err_text(), and return `code`: the one that backs the
+ * job's store up, and the job's restore with that --at and --choice. */
+int advise_backup(const struct job *job, int code);
+int advise_restore(const struct job *job, struct moment at, unsigned choice,
+		   int code);
 
 #endif

@@ -1,437 +1,477 @@
 /*
  * kv-backup_restore.c - makes a store equal to a state of the archive.
  *
- * The state is dumped to a spool, which then replaces the prefix. The archive's
- * own store is backed up before that, so the restore can be undone. That backup
- * has a mistake in it, or is of a copy with the store's ID, so it must not
- * become the archive's default state: see RESTORE_NOTE_LATEST.
+ * A restore adds nothing to the archive's history, and depends on no earlier
+ * run: it compares the state with the store, and writes the difference. So one
+ * that was interrupted is completed by repeating it, as long as --at means the
+ * same state.
  */
 #include "cli/program.h"
 #include "kv-backup_parts.h"
 
+#include "backup/archived.h"
 #include "backup/capture.h"
-#include "backup/report.h"
+#include "backup/profile.h"
 #include "backup/restore_note.h"
-#include "backup/timeline.h"
-#include "cli/load/bulk.h"
+#include "base/clock.h"
+#include "cli/load/replacement.h"
+#include "cli/load/unchanged.h"
+#include "cli/prefix.h"
 #include "client/client.h"
 #include "client/open.h"
 
+#include <assert.h>
 #include <inttypes.h>
-#include <xxhash.h>
+
+/* They run in this order, unless a stage's comment names another. The store's
+ * keys change only from WRITE_AT_ONCE on. */
+enum restore_stage : uint8_t {
+	FIND_STATE,
+	OPEN_STORE,
+	COMPARE,      /* a dry run is DONE after it */
+	CHECK,	      /* the refusals */
+	CREATE_STORE, /* back to OPEN_STORE if another program was first */
+	SAVE_UNDO,
+	WRITE_AT_ONCE, /* on to NAME_HEIR if that has worked */
+	WRITE_IN_STEPS,
+	NAME_HEIR,
+	DONE,
+};
+
+/* What the store is to the archive. A copy of its own store counts as that. */
+enum kinship : uint8_t {
+	STORE_MISSING,
+	STORE_OWN,
+	STORE_OTHER,
+	STORE_UNKNOWN, /* the user may not learn its ID */
+};
+
+/* The state's keys that have not expired since. */
+struct state_records {
+	struct archived *state;
+	struct prefix_choice prefix;
+	uint64_t now_ms; /* by the store's clock */
+	uint64_t expired;
+	sorted_record_fn *fn;
+	void *arg;
+};
 
 struct restoration {
 	const struct job *job;
+	struct out *out;
+	enum restore_stage next;
 	struct archive archive;
-	struct restore_note note, latest, earlier;
-	bool exists, has_keys, has_prefix; /* the store */
-	bool is_own, is_heir;
-	bool is_unknown; /* the user may not learn the store's ID */
-	bool lacks_log;	 /* ... or read its log */
-	bool has_latest; /* that note exists */
-	bool resumes;
-	bool has_note; /* an archive that cannot be written gets none */
-	int dump;
+	struct archived state;
+	struct progress_line progress;
+
+	kv *db;
+	enum kinship kinship;
+	struct profile profile; /* its clock is 0 if that is unknown */
+	struct state_records records;
+	struct difference difference;
+	char range_end[KV_KEY_MAX];
 };
-
-/* ---- the store ---- */
-
-static int find_key(kv *db, struct slice prefix, bool *found)
-{
-	const struct request any = {
-		.op = OP_SCAN,
-		.has_range = true,
-		.range = {.prefix = prefix, .limit = 1, .keys_only = true}};
-	struct reply reply = {0};
-	int r = client_ask(db, &any, &reply);
-
-	*found = r == 0 && (reply.nitems != 0 || reply.cursor.len != 0);
-	return r;
-}
-
-static int examine_store(struct restoration *x, bool creates)
-{
-	struct kv_options where = x->job->where;
-	kv *db = NULL;
-	int r;
-
-	where.read_only = !creates;
-	where.create = creates;
-	r = kv_open(&db, &where);
-	if (r == 0)
-		r = find_key(db, slice_str(""), &x->has_keys);
-	if (r == 0)
-		r = find_key(db, x->job->prefix, &x->has_prefix);
-	if (r == 0) {
-		r = capture_identify(db, &x->note.store, &x->lacks_log);
-		x->is_unknown = r == KV_EPERM;
-		r = x->is_unknown ? 0 : r;
-	}
-	kv_close(db);
-	x->exists = r == 0;
-	if (r == KV_EDAMAGED)
-		return err_set(r,
-			       "%s; the store is damaged: restore into a new "
-			       "directory, or see kv-troubleshooting(7)",
-			       err_text());
-	return r;
-}
-
-static int load(const struct restoration *x, uint64_t *count)
-{
-	const struct job *job = x->job;
-	const struct bulk_options o = {
-		.input = {.format = INPUT_DUMP,
-			  .has_format = true,
-			  .warn = program_complain},
-		.replace = job->prefix.len != 0 ? job->prefix.data : "",
-		.force = true,
-		.is_literal = true,
-		.progress_fd = STDERR_FILENO,
-	};
-	struct kv_options where = job->where;
-
-	where.read_only = false;
-	if (lseek(x->dump, 0, SEEK_SET) != 0)
-		return err_sys(errno, "cannot read the dump");
-	return bulk_load_fd(&where, x->dump, "the dump", &o, count);
-}
-
-/* ---- the archive ---- */
-
-typedef int timeline_fn(struct restoration *x, const struct timeline *t);
-
-static int with_timeline(struct restoration *x, timeline_fn *fn)
-{
-	struct archive_lock lock = lock_for_reading(x->archive.dir);
-	struct timeline t = {0};
-	int r = archive_list_some(&x->archive);
-
-	if (r == 0)
-		r = timeline_read(&t, &x->archive);
-	if (r == 0 && t.count == 0)
-		r = timeline_find(&t, &x->archive, x->job->at,
-				  &(struct point){0});
-	if (r == 0)
-		r = fn(x, &t);
-	timeline_release(&t);
-	unlock(&lock);
-	return r;
-}
-
-static int find_owner(struct restoration *x, const struct timeline *t)
-{
-	uint64_t id = timeline_member(t, t->periods[t->count - 1].end - 1)->id;
-
-	x->is_own = x->exists && id != 0 && id == x->note.store;
-	/* A restore as root must not lock out the user who takes the backups.
-	 */
-	x->archive.owner = geteuid() == 0 ? archive_find_owner(&x->archive) : 0;
-	x->has_latest = restore_note_read_latest(&x->archive, &x->latest);
-	x->is_heir =
-		x->exists && restore_note_is_heir(&x->archive, x->note.store);
-	return 0;
-}
-
-/* If the last file is damaged, the default state stays an error. */
-static int find_latest(struct restoration *x, const struct timeline *t)
-{
-	const struct archive *a = &x->archive;
-	struct point p;
-	int r = timeline_find(t, &x->archive,
-			      (struct moment){.kind = MOMENT_LATEST}, &p);
-
-	x->latest = (struct restore_note){
-		.store = RESTORE_NOTE_LATEST,
-		.command = x->note.command,
-		.at = {.kind = MOMENT_FILE,
-		       .value = a->members[a->count - 1].number}};
-	if (r == 0)
-		x->latest.at = timeline_pin(a, &p);
-	return r == KV_EDAMAGED && x->job->at_text != NULL ? 0 : r;
-}
-
-/* The note covers any file while they are written, and then only these. */
-static int back_up_aside(struct restoration *x)
-{
-	struct archive *a = &x->archive;
-	struct err_saved why;
-	int r, noted;
-
-	x->latest.heir_of = 0;
-	r = restore_note_write(a, &x->latest);
-	if (r != 0)
-		return r;
-	r = write_archive(x->job, a->owner);
-	err_save(&why);
-	noted = archive_list_some(a);
-	if (noted == 0) {
-		x->latest.heir_of = a->members[a->count - 1].number;
-		noted = restore_note_write(a, &x->latest);
-	}
-	return r != 0 ? err_restore(r, &why) : noted;
-}
-
-static int pin(struct restoration *x, const struct timeline *t)
-{
-	struct point p;
-	int r;
-
-	if (x->note.at.kind == MOMENT_FILE)
-		return 0;
-	r = timeline_find(t, &x->archive,
-			  restore_note_resolve(&x->archive, x->job->at), &p);
-	if (r == 0)
-		x->note.at = timeline_pin(&x->archive, &p);
-	return r;
-}
-
-static int name_undo(struct restoration *x, const struct timeline *t)
-{
-	if (x->note.undo[0] == '\0')
-		timeline_name_latest(t, &x->archive, x->note.undo);
-	return 0;
-}
-
-static int dump(struct restoration *x, const struct timeline *t)
-{
-	struct out out;
-	int r = pin(x, t);
-
-	if (r != 0)
-		return r;
-	x->dump = spool_open("the dump");
-	if (x->dump < 0)
-		return x->dump;
-	out_init(&out, x->dump, "a file in $TMPDIR");
-	r = report_dump(&x->archive, x->note.at, x->job->prefix, false, &out);
-	if (r == 0)
-		r = out_flush(&out);
-	buf_release(&out.buf);
-	return r;
-}
 
 static bool is_unwritable(int code)
 {
 	return code == KV_EPERM || code == KV_EFULL;
 }
 
-static int write_note(struct restoration *x)
+static struct prefix_choice chosen_prefix(const struct job *job)
 {
-	int r = restore_note_write(&x->archive, &x->note);
-
-	x->has_note = r == 0;
-	return is_unwritable(r) && (!x->is_own || x->job->force) ? 0 : r;
+	return (struct prefix_choice){job->scope.prefix,
+				      job->any_suffix || job->scope.is_key,
+				      "use --key"};
 }
 
-/* ---- the steps ---- */
+/* ---- the state ---- */
 
-static uint64_t hash_command(const struct job *job)
+static int find_state(struct restoration *x)
 {
-	const char *at = job->at_text != NULL ? job->at_text : "";
+	int r = archive_list_some(&x->archive);
 
-	return XXH3_64bits_withSeed(
-		       job->prefix.data, job->prefix.len,
-		       XXH3_64bits_withSeed(at, strlen(at), job->choice)) |
-	       1;
+	/* A restore as root must not lock out the user who takes the backups.
+	 */
+	x->archive.owner = geteuid() == 0 ? archive_find_owner(&x->archive) : 0;
+	if (r == 0)
+		r = archived_open(&x->state, &x->archive, x->job->at,
+				  x->job->scope);
+	return r == KV_EDATA && err_cause() == CAUSE_NOT_ARCHIVED
+		       ? advise_backup(x->job, r)
+		       : r;
 }
 
-/* Whether the options still mean the state that the note names. A position or
- * a file always does. */
-static int has_same_state(struct restoration *x, const struct timeline *t)
+static int pass_record(void *arg, const struct item *item, uint64_t due_ms)
 {
-	const struct moment *then = &x->earlier.at;
-	struct moment now;
-	struct point p;
+	struct state_records *s = arg;
+	const struct change record = {
+		.key = item->key,
+		.value = item->value,
+		.vector = item->vector,
+		.expires_ms = item->expires_ms,
+		.part = item->part,
+		.due_ms = due_ms,
+	};
+	int r = prefix_check_key(s->prefix, item->key);
 
-	if (x->job->at.kind != MOMENT_LATEST)
-		return x->job->at.kind != MOMENT_TIME ||
-		       x->job->at.value == then->time_ms / 1000;
-	if (timeline_find(t, &x->archive,
-			  restore_note_resolve(&x->archive, x->job->at),
-			  &p) != 0)
+	if (r != 0 || item->expires_ms == 0 || item->expires_ms > s->now_ms)
+		return r != 0 ? r : s->fn(s->arg, &record);
+	s->expired += !change_is_continued(&record);
+	return 0;
+}
+
+static int read_records(void *arg, sorted_record_fn *fn, void *fn_arg)
+{
+	struct state_records *s = arg;
+
+	s->fn = fn;
+	s->arg = fn_arg;
+	s->expired = 0;
+	return archived_read(s->state, pass_record, s);
+}
+
+/* ---- the store ---- */
+
+static int identify(struct restoration *x)
+{
+	uint64_t id = 0;
+	int r = profile_read(x->db, &x->profile);
+
+	if (r == 0)
+		r = capture_identify(x->db, &id);
+	x->profile.id = id;
+	x->kinship = r == KV_EPERM		       ? STORE_UNKNOWN
+		     : id != 0 && id == x->state.owner ? STORE_OWN
+						       : STORE_OTHER;
+	return r == KV_EPERM ? 0 : r;
+}
+
+static int connect_store(struct restoration *x)
+{
+	struct kv_options where = x->job->where;
+
+	where.read_only = x->job->dry_run;
+	where.create = !x->job->dry_run;
+	return kv_open(&x->db, &where);
+}
+
+static int open_store(struct restoration *x)
+{
+	int r = x->db == nullptr && !open_is_new_store(&x->job->where)
+			? connect_store(x)
+			: 0;
+
+	if (r == 0 && x->db != nullptr)
+		r = identify(x);
+	if (r == 0 && x->db != nullptr && !x->job->scope.is_key)
+		r = prefix_check_store(chosen_prefix(x->job), x->db);
+	if (r != KV_EDAMAGED)
+		return r;
+	return err_set(
+		r,
+		"%s; the store is damaged: restore into a new directory, "
+		"or see kv-troubleshooting(7)",
+		err_text());
+}
+
+static int print_verdict(void *out, enum verdict verdict, struct slice key)
+{
+	return verdict_print(out, verdict, key);
+}
+
+static uint64_t count_differences(const struct difference *d)
+{
+	return d->all.keys - d->verdicts[VERDICT_SAME] +
+	       d->verdicts[VERDICT_DELETE];
+}
+
+static int compare(struct restoration *x)
+{
+	const struct job *job = x->job;
+	struct difference *d = &x->difference;
+	const bool is_local = x->db == nullptr || client_is_embedded(x->db);
+	int r;
+
+	x->records = (struct state_records){
+		&x->state, chosen_prefix(job),
+		.now_ms = is_local ? clock_wall_ms() : x->profile.clock_ms};
+	difference_release(d);
+	*d = (struct difference){{read_records, &x->records},
+				 scope_range(x->state.scope, x->range_end),
+				 &x->progress,
+				 job->dry_run ? print_verdict : nullptr,
+				 .arg = x->out};
+	if (job->dry_run && x->db != nullptr && client_blocks_writers(x->db))
+		out_hold(x->out);
+	r = difference_find(d, x->db);
+	if (r != 0)
+		return r;
+	if (d->is_unread && (job->dry_run || x->state.scope.is_key))
+		return err_set(KV_EPERM, "permission denied: cannot read the "
+					 "keys to compare them");
+	if (job->name.data != nullptr && !d->is_unread &&
+	    d->all.keys + d->verdicts[VERDICT_DELETE] == 0) {
+		err_set(0, "neither the store nor that state has %s",
+			job->scope.is_key ? "the key"
+					  : "a key with the prefix");
+		program_complain();
+		return KV_ENOTFOUND;
+	}
+	if (job->dry_run)
+		x->next = DONE;
+	return job->dry_run && count_differences(d) != 0 ? KV_ENOTFOUND : 0;
+}
+
+/* ---- the refusals ---- */
+
+/* Whether the store has nothing but the state's keys in the range, as after an
+ * interrupted restore into a new one. */
+static bool loses_nothing(const struct difference *d)
+{
+	return !d->is_unread && d->verdicts[VERDICT_CHANGE] == 0 &&
+	       d->verdicts[VERDICT_DELETE] == 0;
+}
+
+static int stop_at_loss(void *, enum verdict verdict, struct slice)
+{
+	return verdict == VERDICT_CHANGE || verdict == VERDICT_DELETE;
+}
+
+/* The same for the whole store, whatever the restore covers. 1, 0 or KV_E... */
+static int has_only_archived_keys(struct restoration *x)
+{
+	struct archived all;
+	struct state_records records = {&all, .now_ms = x->records.now_ms};
+	struct difference d = {{read_records, &records},
+			       .progress = &x->progress,
+			       .on_key = stop_at_loss};
+	int r;
+
+	if (!loses_nothing(&x->difference) || x->state.scope.prefix.len == 0)
+		return loses_nothing(&x->difference);
+	r = unchanged_prefix_is_vacant(x->db, slice_str(""));
+	if (r != 0)
+		return r;
+	r = archived_open(&all, &x->archive, x->job->at, (struct scope){});
+	if (r == 0)
+		r = difference_find(&d, x->db);
+	r = r < 0 && r != KV_EDAMAGED ? r : r == 0 && loses_nothing(&d);
+	difference_release(&d);
+	archived_close(&all);
+	return r;
+}
+
+static int check_overwrite(struct restoration *x)
+{
+	const struct scope scope = x->state.scope;
+	const char *which = scope.is_key	    ? "that key"
+			    : scope.prefix.len != 0 ? "those with the prefix"
+						    : "them all";
+	int r;
+
+	if (x->kinship == STORE_MISSING || x->kinship == STORE_OWN ||
+	    x->job->force)
 		return 0;
-	now = timeline_pin(&x->archive, &p);
-	return now.version == then->version && now.time_ms == then->time_ms;
-}
-
-static int refuse_other_state(const struct restoration *x, const char *time)
-{
-	char file[TIME_TEXT_MAX];
-
-	snprintf(file, sizeof(file), MOMENT_FILE_MARK "%" PRIu64,
-		 x->earlier.at.value);
+	r = has_only_archived_keys(x);
+	if (r != 0)
+		return r < 0 ? r : 0;
+	if (x->kinship == STORE_UNKNOWN)
+		return err_set(KV_EPERM,
+			       "permission denied: the store has keys, and "
+			       "checking that '%s' is its archive needs the "
+			       "right 'admin': --force replaces %s, without an "
+			       "undo",
+			       x->archive.dir, which);
 	return err_set(KV_EDATA,
-		       "a restore to the state of %s was interrupted, and this "
-		       "command now means a later one: complete it with --at "
-		       "%s, or %s",
-		       time, x->job->at.kind == MOMENT_TIME ? time : file,
-		       x->job->at_text == NULL
-			       ? "take the last backup with --at now"
-			       : "name another state");
+		       "the store has keys, and '%s' is not its archive: "
+		       "--force replaces %s, without an undo",
+		       x->archive.dir, which);
 }
 
-/* After an ordinary backup, a later state may be half restored, or the work of
- * a week since. Stores of unknown ID share one note, so it permits nothing. */
-static int resume(struct restoration *x)
+static bool is_one_write(const struct restoration *x)
 {
-	char time[TIME_TEXT_MAX];
-	int same;
+	const struct difference *d = &x->difference;
 
-	if (!restore_note_read(&x->archive, x->note.store, &x->earlier) ||
-	    x->earlier.command != x->note.command)
+	return difference_is_small(d) &&
+	       (d->changed.delayed == 0 || d->changed.keys == 1) &&
+	       !(x->profile.in_ceph && d->spans_tags);
+}
+
+/* If a restore of several writes is interrupted, a backup may record its first
+ * half. Its repetition must not take that for the state. */
+static int check_repeatable(struct restoration *x, const char *why)
+{
+	struct moment at;
+	unsigned choice;
+
+	if (x->kinship == STORE_MISSING || x->kinship == STORE_OTHER ||
+	    x->job->at.kind == MOMENT_UNDO ||
+	    timeline_is_fixed(&x->state.history, x->job->at))
 		return 0;
-	same = with_timeline(x, has_same_state);
-	if (same < 0)
-		return same;
-	time_text(x->earlier.at.time_ms / 1000, time);
-	if (x->note.store == 0 ||
-	    (x->is_own &&
-	     !(x->has_latest && (same || x->job->at_text != NULL))))
-		return same ? 0 : refuse_other_state(x, time);
-	x->note = x->earlier;
-	x->resumes = true;
-	err_set(0, "completing an interrupted restore to the state of %s",
-		time);
+	timeline_fix(&x->archive, &x->state.point, &at, &choice);
+	err_set(0,
+		"%sthis restore takes several writes, and needs an --at with "
+		"which it can be repeated",
+		why);
+	return advise_restore(x->job, at, choice, KV_EUSAGE);
+}
+
+static int check(struct restoration *x)
+{
+	int r = check_overwrite(x);
+
+	if (r == 0 && !is_one_write(x))
+		r = check_repeatable(x, "");
+	if (r == 0 && x->records.expired != 0) {
+		err_set(0,
+			"warning: keys of that state have expired since "
+			"(%" PRIu64 ")",
+			x->records.expired);
+		program_complain();
+	}
+	return r;
+}
+
+/* ---- the writes ---- */
+
+static int create_store(struct restoration *x)
+{
+	int r;
+
+	if (x->kinship != STORE_MISSING)
+		return 0;
+	r = connect_store(x);
+	if (r == 0)
+		r = unchanged_prefix_is_vacant(x->db, slice_str(""));
+	if (r == 0)
+		x->next = OPEN_STORE;
+	return r == 1 ? identify(x) : r;
+}
+
+/* It lists the archive again, which the open state must not notice. */
+static int save_keys(struct restoration *x, uint64_t *number)
+{
+	struct archive a = job_archive(x->job);
+	struct archive_lock lock;
+	char name[PATH_MAX];
+	const struct undo_request req = {
+		.db = x->db,
+		.id = x->profile.id,
+		.store = open_describe(&x->job->where, name),
+		.scope = x->state.scope,
+		.takes_damage = x->job->force,
+		.progress = &x->progress,
+	};
+	int r = lock_for_undo(&lock, a.dir);
+
+	a.owner = x->archive.owner;
+	if (r == 0)
+		r = archive_list(&a);
+	if (r == 0)
+		r = undo_save(&a, &req, number);
+	unlock(&lock);
+	archive_release(&a);
+	return r;
+}
+
+static int save_undo(struct restoration *x)
+{
+	uint64_t number;
+	bool can_force;
+	int r;
+
+	if (x->kinship != STORE_OWN)
+		return 0;
+	r = save_keys(x, &number);
+	if (r == 0) {
+		buf_printf(&x->out->buf, MOMENT_UNDO_MARK "%" PRIu64 "\n",
+			   number);
+		return out_flush(x->out);
+	}
+	can_force = r == KV_EDAMAGED || is_unwritable(r);
+	err_set(r, "cannot save the present keys for an undo: %s%s", err_text(),
+		can_force && !x->job->force ? "; --force restores anyway" : "");
+	if (!can_force || !x->job->force)
+		return r;
 	program_complain();
 	return 0;
 }
 
-static int begin(struct restoration *x)
+static struct replacement replacement_for(struct restoration *x)
 {
-	const struct kv_options *where = &x->job->where;
-	int r = open_is_new_store(where) ? 0 : examine_store(x, false);
-
-	x->note.command = hash_command(x->job);
-	if (r == 0)
-		r = with_timeline(x, find_owner);
-	return r == 0 && x->exists ? resume(x) : r;
+	return (struct replacement){x->db, &x->difference, x->state.floor,
+				    .may_delete_first = true};
 }
 
-/* A full backup adds no earlier state, and its gap would keep others from
- * adding one. So it is not taken for a restore that must fail. */
-static int pin_without_log(struct restoration *x)
+static int write_at_once(struct restoration *x)
 {
-	int r = with_timeline(x, pin);
+	struct replacement replacement = replacement_for(x);
+	int r;
 
-	if (r != KV_EDATA || err_cause() != CAUSE_NOT_ARCHIVED)
+	if (!is_one_write(x))
+		return 0;
+	r = replacement_write_at_once(&replacement);
+	if (r == KV_EFULL)
+		return check_repeatable(x, "the disk is full, so ");
+	if (r == KV_ETOOBIG || r == KV_ENOMEM)
+		return check_repeatable(
+			x, "the server refuses a write of that size, so ");
+	x->next = NAME_HEIR;
+	return r;
+}
+
+static int write_in_steps(struct restoration *x)
+{
+	struct replacement replacement = replacement_for(x);
+	int r = replacement_write_in_steps(&replacement);
+
+	if (r == 0 || r == KV_EPERM || r == KV_EUSAGE)
 		return r;
 	return err_set(r,
-		       "%s. That backup must be taken by an admin or a user "
-		       "with just 'r:': yours would leave a gap",
+		       "%s; the restore is incomplete: run the command again",
 		       err_text());
 }
 
 /* A store in Ceph that was created again has the ID of the old one. */
-static int save_present(struct restoration *x)
+static int name_heir(struct restoration *x)
 {
-	struct err_saved why;
-	bool can_force;
-	int r = x->has_latest ? 0 : with_timeline(x, find_latest);
+	int r;
 
-	if (r != 0)
-		return r;
-	r = back_up_aside(x);
-	err_save(&why);
-	if (r == KV_EDATA && why.cause == CAUSE_OTHER_STORE) {
-		x->is_own = false;
+	if (x->profile.id == 0 || x->state.scope.prefix.len != 0 ||
+	    !loses_nothing(&x->difference) ||
+	    (x->kinship == STORE_OWN && !x->profile.in_ceph))
 		return 0;
-	}
-	can_force = r == KV_EDAMAGED || is_unwritable(r);
-	if (r != 0 && !(can_force && x->job->force))
-		return err_set(r, "cannot back up the present state: %s%s",
-			       why.text,
-			       can_force ? "; --force restores anyway" : "");
-	if (r != 0)
-		program_complain();
-	return is_unwritable(r) ? 0 : with_timeline(x, name_undo);
-}
-
-static int refuse_overwrite(const struct restoration *x)
-{
-	const char *which =
-		x->job->prefix.len != 0 ? "those with the prefix" : "them all";
-
-	if (x->is_unknown)
-		return err_set(KV_EPERM,
-			       "permission denied: the store has keys, and "
-			       "backing them up to '%s' first needs the right "
-			       "'admin': --force replaces %s, without a backup",
-			       x->archive.dir, which);
-	return err_set(KV_EDATA,
-		       "the store has keys, and '%s' is not its archive: "
-		       "--force replaces %s, without a backup",
-		       x->archive.dir, which);
-}
-
-/* It changes no key. */
-static int prepare(struct restoration *x)
-{
-	int r = begin(x);
-
-	if (r == 0 && x->is_own && x->lacks_log &&
-	    x->job->at.kind != MOMENT_LATEST)
-		r = pin_without_log(x);
-	if (r == 0 && x->is_own)
-		r = save_present(x);
-	if (r == 0 && !x->is_own && x->has_keys && !x->resumes &&
-	    !x->job->force)
-		return refuse_overwrite(x);
-	if (r == 0)
-		r = with_timeline(x, dump);
-	if (r == 0 && !x->exists)
-		r = examine_store(x, true);
-	if (r == 0 && !x->is_own && x->note.store != 0 &&
-	    (x->is_heir || (!x->has_keys && x->job->prefix.len == 0)))
-		x->note.heir_of =
-			x->archive.members[x->archive.count - 1].number;
-	return r != 0 ? r : write_note(x);
-}
-
-static int finish(struct restoration *x)
-{
-	if (!x->has_note)
-		return 0;
-	x->note.command = 0;
-	return x->note.heir_of != 0
-		       ? write_note(x)
-		       : restore_note_remove(&x->archive, x->note.store);
-}
-
-/* For a restore that has not touched the store. */
-static int withdraw(struct restoration *x, int code)
-{
-	struct err_saved why;
-
-	err_save(&why);
-	if (x->has_note && !x->resumes &&
-	    restore_note_remove(&x->archive, x->note.store) != 0)
-		program_complain();
-	return err_restore(code, &why);
+	r = restore_note_add_heir(&x->archive, x->profile.id);
+	return is_unwritable(r) ? 0 : r;
 }
 
 int restore_archive(const struct job *job, struct out *out)
 {
-	struct restoration x = {
-		.job = job, .archive = job_archive(job), .dump = -1};
-	int r = prepare(&x);
-	uint64_t count = 0;
+	static int (*const stages[DONE])(struct restoration *x) = {
+		[FIND_STATE] = find_state,
+		[OPEN_STORE] = open_store,
+		[COMPARE] = compare,
+		[CHECK] = check,
+		[CREATE_STORE] = create_store,
+		[SAVE_UNDO] = save_undo,
+		[WRITE_AT_ONCE] = write_at_once,
+		[WRITE_IN_STEPS] = write_in_steps,
+		[NAME_HEIR] = name_heir,
+	};
+	struct restoration x = {job, out, FIND_STATE,
+				.archive = job_archive(job)};
+	struct archive_lock lock = lock_for_reading(job->archive);
+	int r = 0;
 
-	if (r == 0 && x.note.undo[0] != '\0') {
-		buf_printf(&out->buf, "%s\n", x.note.undo);
-		r = out_flush(out);
+	progress_begin_quietly(&x.progress, STDERR_FILENO);
+	while (r == 0 && x.next != DONE) {
+		assert(!job->dry_run || x.next <= COMPARE);
+		r = stages[x.next++](&x);
 	}
-	if (r != 0 || (r = load(&x, &count)) == KV_EUSAGE || r == KV_EPERM)
-		r = withdraw(&x, r);
-	if (r == 0)
-		r = finish(&x);
-	if (r == 0 && job->prefix.len != 0 && count == 0 && !x.has_prefix &&
-	    !x.resumes)
-		r = err_set(KV_ENOTFOUND,
-			    "neither the store nor that state has "
-			    "a key with the prefix");
-	if (x.dump >= 0)
-		close(x.dump);
+	kv_close(x.db);
+	difference_release(&x.difference);
+	archived_close(&x.state);
+	unlock(&lock);
 	archive_release(&x.archive);
 	return r;
 }

@@ -34,7 +34,7 @@ struct pruner {
 static atomic_bool follows, stop;
 static const char *_Atomic locked_dir; /* NULL: the archive is not ours */
 
-/* As archive_clean(), but async-signal-safe. */
+/* As archive_clean(), but async-signal-safe. An undo file is a restore's. */
 static void remove_temporary_files(const char *path)
 {
 	alignas(struct dirent64) char entries[4096];
@@ -52,7 +52,9 @@ static void remove_temporary_files(const char *path)
 			suffix = strrchr(e->d_name, '.');
 			if (strspn(e->d_name, "0123456789abcdef") >=
 				    NAME_DIGITS &&
-			    suffix != NULL && strcmp(suffix, ".tmp") == 0)
+			    suffix != NULL &&
+			    strcmp(suffix, ARCHIVE_TEMPORARY) == 0 &&
+			    strstr(e->d_name, ".undo") == NULL)
 				unlinkat(dir, e->d_name, 0);
 		}
 	}
@@ -143,13 +145,19 @@ static int find_heir(const struct job *job, const struct archive *a,
 	if (!restore_notes_have_heir(a))
 		return 0;
 	r = kv_open(&db, &job->where);
-	if (r == 0 &&
-	    (r = capture_identify(db, &id, &(bool){false})) == KV_EPERM)
+	if (r == 0 && (r = capture_identify(db, &id)) == KV_EPERM)
 		r = 0;
 	kv_close(db);
 	if (r == 0 && restore_note_is_heir(a, id))
 		*heir = id;
 	return r;
+}
+
+static int capture_as(const struct job *job, struct archive *a,
+		      const struct capture_options *o)
+{
+	return job->follow && job->prunes ? capture_and_prune(job, a, o)
+					  : capture(a, o);
 }
 
 static int back_up(const struct job *job, struct archive *a)
@@ -164,15 +172,20 @@ static int back_up(const struct job *job, struct archive *a)
 		.stop = &stop,
 		.progress = &progress,
 	};
+	uint64_t heir = 0;
 	int r;
 
 	progress_begin_quietly(&progress, STDERR_FILENO);
 	r = archive_list(a);
 	if (r == 0)
-		r = find_heir(job, a, &o.heir);
+		r = find_heir(job, a, &heir);
 	if (r == 0)
-		r = job->follow && job->prunes ? capture_and_prune(job, a, &o)
-					       : capture(a, &o);
+		r = capture_as(job, a, &o);
+	/* Only this shows whether a store in Ceph was created again. */
+	if (r == KV_EDATA && err_cause() == CAUSE_OTHER_STORE && heir != 0) {
+		o.heir = heir;
+		r = capture_as(job, a, &o);
+	}
 	archive_release(a);
 	return r;
 }
@@ -206,23 +219,6 @@ static int back_up_and_prune(const struct job *job, struct archive *a)
 	return r == 0 && !job->follow ? prune_now(job) : r;
 }
 
-/* A restore that was killed during its backup leaves a note that covers any
- * file. This makes it lapse with the next one. */
-static int close_latest_note(struct archive *a)
-{
-	struct restore_note note;
-	int r;
-
-	if (!restore_note_read(a, RESTORE_NOTE_LATEST, &note) ||
-	    note.heir_of != 0)
-		return 0;
-	r = archive_list(a);
-	if (r != 0 || a->count == 0)
-		return r != 0 ? r : restore_note_remove(a, RESTORE_NOTE_LATEST);
-	note.heir_of = a->members[a->count - 1].number;
-	return restore_note_write(a, &note);
-}
-
 static int write_locked(const struct job *job, struct archive *a)
 {
 	int r = archive_clean(a);
@@ -234,16 +230,14 @@ static int write_locked(const struct job *job, struct archive *a)
 	if (job->action == PRUNE)
 		return prune_now(job);
 	follows = job->follow;
-	if (follows)
-		r = close_latest_note(a);
+	if (follows && (r = archive_list(a)) == 0)
+		r = restore_note_limit_latest(a);
 	if (r == 0)
 		r = job->prunes ? back_up_and_prune(job, a) : back_up(job, a);
-	return r == 0 && job->action == BACK_UP
-		       ? restore_note_remove(a, RESTORE_NOTE_LATEST)
-		       : r;
+	return r != 0 ? r : restore_note_remove_latest(a);
 }
 
-int write_archive(const struct job *job, uid_t owner)
+int write_archive(const struct job *job)
 {
 	struct archive a = job_archive(job);
 	bool is_new = access(a.dir, F_OK) != 0;
@@ -251,7 +245,6 @@ int write_archive(const struct job *job, uid_t owner)
 				     : archive_create(&a);
 	struct archive_lock lock = {-1, -1};
 
-	a.owner = owner;
 	if (r == 0)
 		r = lock_for_writing(&lock, a.dir);
 	if (r == 0) {

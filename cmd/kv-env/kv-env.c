@@ -5,6 +5,7 @@
 
 #include "cli/database.h"
 #include "cli/options.h"
+#include "cli/prefix.h"
 #include "cli/program.h"
 
 #define USAGE                                                                  \
@@ -26,7 +27,7 @@ struct job {
 	struct supervision supervision;
 	struct slice prefixes[PREFIXES_MAX];
 	size_t nprefixes;
-	bool watch, has_watch_option;
+	bool watch, has_watch_option, any_suffix;
 };
 
 static int take_prefix(void *context, const char *prefix)
@@ -37,7 +38,7 @@ static int take_prefix(void *context, const char *prefix)
 		return err_set(KV_EUSAGE, "at most %u prefixes are allowed",
 			       PREFIXES_MAX);
 	job->prefixes[job->nprefixes++] = slice_str(prefix);
-	return environment_check_prefix(slice_str(prefix));
+	return 0;
 }
 
 static int take_allowed(void *context, const char *name)
@@ -53,6 +54,8 @@ static void add_options(struct options *o, struct job *job)
 		 "use the keys that begin with P; may be repeated, and later "
 		 "ones win",
 		 .take = take_prefix, .repeats = true},
+		{"any-suffix", 0, NULL, ANY_SUFFIX_HELP,
+		 .given = &job->any_suffix},
 		{"keep-case", 'k', NULL, "do not convert names to upper case",
 		 .given = &job->environment.keeps_case},
 		{"allow", 0, "NAME",
@@ -91,6 +94,9 @@ static int check_options(struct job *job, bool has_command)
 	if (job->has_watch_option && !job->watch)
 		return err_set(KV_EUSAGE,
 			       "--interval and --grace require --watch");
+	for (size_t i = 0; r == 0 && !job->any_suffix && i < job->nprefixes;
+	     i++)
+		r = environment_check_prefix(job->prefixes[i]);
 	for (size_t i = 0; r == 0 && i < job->nprefixes; i++)
 		r = database_prefix_of(&job->database, &job->prefixes[i]);
 	return r;

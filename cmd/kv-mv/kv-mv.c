@@ -3,7 +3,9 @@
  */
 #include "cli/database.h"
 #include "cli/options.h"
+#include "cli/prefix.h"
 #include "cli/program.h"
+#include "cli/rename_preview.h"
 #include "client/client.h"
 
 #define USAGE                                                                  \
@@ -18,7 +20,7 @@
 struct move_command {
 	struct kv_options where;
 	struct database database;
-	bool is_prefix, force, fenced;
+	bool is_prefix, any_suffix, force, fenced, dry_run;
 };
 
 static void add_options(struct options *o, struct move_command *m)
@@ -26,6 +28,10 @@ static void add_options(struct options *o, struct move_command *m)
 	const struct option_row rows[] = {
 		{"prefix", 'p', NULL, "the two names are prefixes",
 		 .given = &m->is_prefix},
+		{"any-suffix", 0, NULL, ANY_SUFFIX_HELP,
+		 .given = &m->any_suffix},
+		{"dry-run", 0, NULL, "only print the old and the new names",
+		 .given = &m->dry_run},
 		{"force", 'f', NULL, "overwrite keys that exist",
 		 .given = &m->force},
 		{"fenced", 0, NULL,
@@ -47,6 +53,8 @@ static int take_names(struct move_command *m, const struct options *o,
 	if (o->noperands != 2)
 		return err_set(KV_EUSAGE,
 			       "expected the old name and the new one");
+	if (m->any_suffix && !m->is_prefix)
+		return err_set(KV_EUSAGE, "--any-suffix requires --prefix");
 	if (o->operands[0][0] == '\0')
 		return err_set(KV_EUSAGE, "the old name must not be empty");
 	for (size_t i = 0; r == 0 && i < 2; i++) {
@@ -61,8 +69,11 @@ static int take_names(struct move_command *m, const struct options *o,
 	return r;
 }
 
-static int move(const struct move_command *m, const struct request *req)
+static int move(const struct move_command *m, const struct request *req,
+		struct out *out)
 {
+	const struct prefix_choice old = {req->range.prefix, m->any_suffix,
+					  "omit -p"};
 	char text[KEY_TEXT_MAX];
 	struct reply reply;
 	kv *db = NULL;
@@ -71,9 +82,10 @@ static int move(const struct move_command *m, const struct request *req)
 	if (r == 0 && m->fenced)
 		r = client_fence(db);
 	if (r == 0)
-		r = database_check_prefix(db, req->range.prefix);
+		r = prefix_check_store(old, db);
 	if (r == 0)
-		r = client_ask(db, req, &reply);
+		r = m->dry_run ? rename_preview(db, req, out, &reply.count)
+			       : client_ask(db, req, &reply);
 	if (r == 0 && reply.count == 0)
 		r = err_set(KV_ENOTFOUND,
 			    m->is_prefix ? "no key begins with '%s'"
@@ -90,6 +102,7 @@ int main(int argc, char **argv)
 	struct request req = {.op = OP_RENAME, .changes = names, .nchanges = 2};
 	struct options o = {.usage = USAGE};
 	struct move_command m = {0};
+	struct out out;
 	int r;
 
 	program_begin();
@@ -100,8 +113,14 @@ int main(int argc, char **argv)
 	req.has_range = m.is_prefix;
 	if (m.is_prefix)
 		req.range.prefix = names[0].key;
+	m.where.read_only = m.dry_run;
+	out_init(&out, STDOUT_FILENO, "standard output");
 	if (r == 0)
-		r = move(&m, &req);
+		r = move(&m, &req, &out);
 	arena_release(&m.database.memory);
-	return r != 0 ? program_fail(database_reword(&m.database, r)) : 0;
+	/* Status 1 has a message here, which program_end() would leave out. */
+	if (r == 0)
+		return program_end(&out, 0);
+	buf_release(&out.buf);
+	return program_fail(database_reword(&m.database, r));
 }

@@ -51,7 +51,7 @@ struct job {
 	const char *replace; /* a prefix, or NULL */
 	const char *vector;  /* a file, or NULL */
 	uint64_t by;	     /* of ADD; it is signed */
-	bool force;
+	bool force, any_suffix;
 	bool dry_run, check_only, conditional, fenced, per_tag, print_version;
 	char *operands[2]; /* KEY VALUE, or FILE */
 	int noperands;
@@ -165,6 +165,17 @@ static int take_delimiter(void *context, const char *text)
 			"--delimiter requires 'tab' or one ASCII character "
 			"other than a quote, a space or a line end");
 	job->input.delimiter = text[0];
+	return 0;
+}
+
+static int take_links(void *context, const char *text)
+{
+	struct job *job = context;
+
+	if (strcmp(text, "follow") != 0 && strcmp(text, "skip") != 0)
+		return err_set(KV_EUSAGE,
+			       "--links requires 'follow' or 'skip'");
+	job->input.links = text[0] == 'f' ? LINKS_FOLLOW : LINKS_SKIP;
 	return 0;
 }
 
@@ -298,6 +309,10 @@ static void add_input_options(struct job *job)
 		 "copy a running Redis, not atomically (see $REDISCLI_AUTH, "
 		 "$KV_REDIS_PASSWORD_FILE)",
 		 .text = &in->redis},
+		{"links", 0, "HOW",
+		 "DIR: follow or skip all symbolic links; by default they must "
+		 "stay inside it",
+		 .take = take_links},
 		{"strip-prefix", 0, "P", "take P off each key",
 		 .text = &in->strip},
 		{"prefix", 'p', "P", "put P before each key",
@@ -313,6 +328,8 @@ static void add_bulk_options(struct job *job)
 	const struct option_row rows[] = {
 		{"replace", 0, "P", "delete other keys that begin with P",
 		 .text = &job->replace},
+		{"any-suffix", 0, NULL, ANY_SUFFIX_HELP,
+		 .given = &job->any_suffix},
 		{"force", 'f', NULL,
 		 "allow an empty P or dump with --replace; load input that "
 		 "looks like a mistake",
@@ -407,6 +424,12 @@ static int check_options(const struct job *job)
 		return err_set(KV_EUSAGE, "--format, --chunk, --replace, "
 					  "--per-tag, --json, --null "
 					  "and --check-only require --bulk");
+	if (job->input.links != LINKS_INSIDE &&
+	    job->input.format != INPUT_FOLDER)
+		return err_set(KV_EUSAGE,
+			       "--links requires --bulk with a directory");
+	if (job->any_suffix && job->replace == NULL)
+		return err_set(KV_EUSAGE, "--any-suffix requires --replace");
 	if (job->force && mode_of(job) != BULK)
 		return err_set(KV_EUSAGE, "--force requires --bulk");
 	if (job->replace != NULL && job->replace[0] == '\0' && !job->force &&
@@ -588,6 +611,7 @@ static int set_bulk(const struct job *job, struct out *out)
 		.chunk = job->chunk,
 		.replace = job->replace,
 		.force = job->force,
+		.any_suffix = job->any_suffix,
 		.check_only = job->check_only,
 		.dry_run = job->dry_run ? out : NULL,
 		.per_tag = job->per_tag,

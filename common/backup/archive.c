@@ -13,16 +13,15 @@
 #include <sys/stat.h>
 
 #define NUMBER_DIGITS 12u
-#define TEMPORARY ".tmp"
 
 static const char *const suffixes[] = {
-	[MEMBER_CHANGES] = ".changes",
-	[MEMBER_BASE] = ".base",
-	[MEMBER_PRUNED] = ".pruned",
+	[MEMBER_CHANGES] = ".changes",	       [MEMBER_BASE] = ".base",
+	[MEMBER_PRUNED] = ".pruned",	       [MEMBER_UNDO] = ".undo",
+	[MEMBER_UNDO_PRUNED] = ".undo-pruned",
 };
 
 struct listing {
-	struct buf members;
+	struct buf members, undos;
 	struct buf leftovers; /* names, each with its NUL */
 	bool has_store;
 };
@@ -44,7 +43,7 @@ static void note_name(void *arg, const char *name)
 	const char *dot = strchr(name, '.');
 
 	l->has_store |= strcmp(name, "kv.format") == 0;
-	if (dot != NULL && strcmp(dot, ".sort" TEMPORARY) == 0)
+	if (dot != NULL && strcmp(dot, ".sort" ARCHIVE_TEMPORARY) == 0)
 		buf_append(&l->leftovers, name, strlen(name) + 1);
 	if (strspn(name, "0123456789") != NUMBER_DIGITS ||
 	    dot != name + NUMBER_DIGITS)
@@ -56,8 +55,9 @@ static void note_name(void *arg, const char *name)
 		if (strncmp(dot, suffixes[i], len) != 0)
 			continue;
 		if (dot[len] == '\0')
-			buf_append(&l->members, &m, sizeof(m));
-		else if (strcmp(dot + len, TEMPORARY) == 0)
+			buf_append(i < MEMBER_UNDO ? &l->members : &l->undos,
+				   &m, sizeof(m));
+		else if (strcmp(dot + len, ARCHIVE_TEMPORARY) == 0)
 			buf_append(&l->leftovers, name, strlen(name) + 1);
 	}
 }
@@ -74,7 +74,16 @@ static int compare_members(const void *a, const void *b)
 static void listing_release(struct listing *l)
 {
 	buf_release(&l->members);
+	buf_release(&l->undos);
 	buf_release(&l->leftovers);
+}
+
+static void sort_members(struct buf *members)
+{
+	if (members->len != 0)
+		qsort(members->data,
+		      members->len / sizeof(struct archive_member),
+		      sizeof(struct archive_member), compare_members);
 }
 
 static int list(const struct archive *a, struct listing *l)
@@ -83,15 +92,14 @@ static int list(const struct archive *a, struct listing *l)
 
 	if (r != 0)
 		return err_sys(-r, "cannot read the archive '%s'", a->dir);
-	if (buf_failed(&l->members) || buf_failed(&l->leftovers))
+	if (buf_failed(&l->members) || buf_failed(&l->undos) ||
+	    buf_failed(&l->leftovers))
 		return backup_no_memory();
 	if (l->has_store)
 		return err_set(KV_EUSAGE, "'%s' is a store, not an archive",
 			       a->dir);
-	if (l->members.len != 0)
-		qsort(l->members.data,
-		      l->members.len / sizeof(struct archive_member),
-		      sizeof(struct archive_member), compare_members);
+	sort_members(&l->members);
+	sort_members(&l->undos);
 	return 0;
 }
 
@@ -104,6 +112,9 @@ int archive_list(struct archive *a)
 	free(a->members);
 	a->members = (void *)l.members.data;
 	a->count = a->pruned = 0;
+	free(a->undos);
+	a->undos = (void *)l.undos.data;
+	a->nundos = r == 0 ? l.undos.len / sizeof(*a->undos) : 0;
 	for (size_t i = 0; i < n; i++) {
 		struct archive_member m = a->members[i];
 		const struct archive_member base = {m.number, MEMBER_BASE};
@@ -134,8 +145,9 @@ int archive_list_some(struct archive *a)
 void archive_release(struct archive *a)
 {
 	free(a->members);
-	a->members = NULL;
-	a->count = 0;
+	free(a->undos);
+	a->members = a->undos = NULL;
+	a->count = a->nundos = 0;
 	packer_release(&a->packer);
 }
 
@@ -164,6 +176,12 @@ static int remove_file(const struct archive *a, char *path)
 	return r;
 }
 
+int archive_remove(const struct archive *a, struct archive_member m,
+		   const char *extra)
+{
+	return remove_file(a, archive_path(a, m, extra));
+}
+
 static int sync_names(const struct archive *a)
 {
 	int r = fs_sync_dir(a->fs, a->dir);
@@ -181,6 +199,11 @@ int archive_clean(struct archive *a)
 	     at += strlen(l.leftovers.data + at) + 1) {
 		char *path;
 
+		/* A restore is a reader, and may be writing that file. */
+		if (strstr(l.leftovers.data + at, suffixes[MEMBER_UNDO]) !=
+			    NULL &&
+		    a->is_read != NULL && a->is_read(a))
+			continue;
 		r = asprintf(&path, "%s/%s", a->dir, l.leftovers.data + at) < 0
 			    ? backup_no_memory()
 			    : remove_file(a, path);
@@ -213,9 +236,10 @@ int archive_missing(const struct archive *a, uint64_t number)
 
 static struct archive_member member_of(const struct summary *s)
 {
-	return (struct archive_member){s->number, s->kind == VOLUME_CHANGES
-							  ? MEMBER_CHANGES
-							  : MEMBER_BASE};
+	return (struct archive_member){
+		s->number, s->kind == VOLUME_CHANGES ? MEMBER_CHANGES
+			   : s->kind == VOLUME_UNDO  ? MEMBER_UNDO
+						     : MEMBER_BASE};
 }
 
 /* The file layer follows no links, and a base may be one: see staging.h. */
@@ -269,14 +293,16 @@ int archive_read(struct archive *a, struct archive_member m, struct volume *v)
 
 int archive_begin(struct archive *a, const struct summary *s, struct volume *v)
 {
-	char *path = archive_path(a, member_of(s), TEMPORARY);
+	char *path = archive_path(a, member_of(s), ARCHIVE_TEMPORARY);
 	int r;
 
 	*v = (struct volume){.summary = *s};
 	if (path == NULL)
 		return backup_no_memory();
 	r = pack_create(&v->pack, &a->packer, a->fs, path,
-			s->kind == VOLUME_CHANGES ? PACK_FAST : PACK_SMALL);
+			s->kind == VOLUME_CHANGES || s->kind == VOLUME_UNDO
+				? PACK_FAST
+				: PACK_SMALL);
 	free(path);
 	return r;
 }
@@ -342,7 +368,7 @@ int archive_commit(struct archive *a, struct volume *v)
 int archive_import(struct archive *a, struct archive_member m,
 		   const char *source)
 {
-	char *path = archive_path(a, m, TEMPORARY);
+	char *path = archive_path(a, m, ARCHIVE_TEMPORARY);
 	struct pack *from = NULL;
 	struct volume v = {0};
 	int r = path != NULL ? pack_open(&from, &a->packer, a->fs, source)
@@ -360,6 +386,12 @@ int archive_import(struct archive *a, struct archive_member m,
 	pack_drop(from);
 	free(path);
 	return r;
+}
+
+struct sorter archive_sorter(const struct archive *a, struct volume *v)
+{
+	return (struct sorter){v->pack, a->sort_bytes, volume_add_run,
+			       .arg = v};
 }
 
 struct merger archive_merger(struct archive *a, const char *spool_dir)
@@ -407,10 +439,9 @@ int archive_fill_base(struct volume *v, struct merger *m)
 	return r;
 }
 
-static int mark_pruned(const struct archive *a, uint64_t number)
+int archive_mark(const struct archive *a, struct archive_member m)
 {
-	char *path = archive_path(
-		a, (struct archive_member){number, MEMBER_PRUNED}, "");
+	char *path = archive_path(a, m, "");
 	struct file *f = NULL;
 	int r = path != NULL ? fs_open(a->fs, path, FS_WRITE | FS_CREATE, &f)
 			     : -ENOMEM;
@@ -428,6 +459,7 @@ static int mark_pruned(const struct archive *a, uint64_t number)
 int archive_remove_before(struct archive *a, uint64_t number)
 {
 	const struct archive_member kept = {number, MEMBER_BASE}, *members;
+	const struct archive_member marker = {number, MEMBER_PRUNED};
 	struct listing l = {0};
 	int r = list(a, &l);
 	size_t n = 0, removed = 0;
@@ -437,17 +469,17 @@ int archive_remove_before(struct archive *a, uint64_t number)
 	       compare_members(&members[n], &kept) < 0)
 		n++;
 	if (n != 0)
-		r = mark_pruned(a, number);
+		r = archive_mark(a, marker);
 	if (a->is_read != NULL && a->is_read(a))
 		n = 0;
 	while (r == KV_EFULL && removed < n) {
-		r = remove_file(a, archive_path(a, members[removed++], ""));
+		r = archive_remove(a, members[removed++], "");
 		if (r != 0)
 			break;
-		r = mark_pruned(a, number);
+		r = archive_mark(a, marker);
 	}
 	while (r == 0 && removed < n)
-		r = remove_file(a, archive_path(a, members[removed++], ""));
+		r = archive_remove(a, members[removed++], "");
 	listing_release(&l);
 	return r != 0 || n == 0 ? r : sync_names(a);
 }

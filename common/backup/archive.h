@@ -10,8 +10,17 @@
 #include "backup/file/merger.h"
 #include "backup/file/volume.h"
 
+#define ARCHIVE_TEMPORARY ".tmp"
+
 /* In this order within one number. */
-enum member_kind { MEMBER_CHANGES, MEMBER_BASE, MEMBER_PRUNED };
+enum member_kind {
+	MEMBER_CHANGES,
+	MEMBER_BASE,
+	MEMBER_PRUNED,
+	/* These have numbers of their own; see undo.h. */
+	MEMBER_UNDO,
+	MEMBER_UNDO_PRUNED,
+};
 
 struct archive_member {
 	uint64_t number;
@@ -38,6 +47,9 @@ struct archive {
 	struct archive_member *members;
 	size_t count;
 	uint64_t pruned; /* the base before which all is pruned, or 0 */
+	/* The files outside the history, in order. */
+	struct archive_member *undos;
+	size_t nundos;
 };
 
 void archive_release(struct archive *a);
@@ -73,7 +85,15 @@ uid_t archive_find_owner(const struct archive *a);
 /* Writes what the merger has into a base that was begun, and counts its
  * entries and lost values in the summary. */
 [[nodiscard]] int archive_fill_base(struct volume *v, struct merger *m);
+/* It adds its runs to a file that was begun. */
+struct sorter archive_sorter(const struct archive *a, struct volume *v);
 struct merger archive_merger(struct archive *a, const char *spool_dir);
+
+/* Durably creates an empty file, unless it exists; and removes any file. */
+[[nodiscard]] int archive_mark(const struct archive *a,
+			       struct archive_member m);
+[[nodiscard]] int archive_remove(const struct archive *a,
+				 struct archive_member m, const char *extra);
 
 /* Durably prunes all files before the base of that number, and removes them
  * unless the archive is being read. */

@@ -510,10 +510,10 @@ static int attempt(struct capture *c, size_t nth)
 /* Keeps the whole commits that have arrived. */
 static int end_attempt(struct capture *c, int code)
 {
-	char why[ERR_TEXT_MAX];
+	struct err_saved why;
 	int r = 0;
 
-	snprintf(why, sizeof(why), "%s", err_text());
+	err_save(&why);
 	/* Jobs whose delays are unknown are read again. */
 	if (!c->archive_failed && recorder_has_news(&c->recorder) &&
 	    c->jobs.len == 0)
@@ -521,7 +521,7 @@ static int end_attempt(struct capture *c, int code)
 	buf_release(&c->jobs);
 	recorder_drop(&c->recorder);
 	records_decoder_release(&c->recorder.parser.decoder);
-	return r != 0 ? r : code < 0 ? err_set(code, "%s", why) : code;
+	return r != 0 ? r : code < 0 ? err_restore(code, &why) : code;
 }
 
 static bool is_transient(const struct capture *c, int code)
@@ -637,15 +637,15 @@ static int note_id(void *id, const struct feed_header *h, struct slice bytes)
 }
 
 /* Any key would do: asking for one reads the least. */
-int capture_identify(kv *db, uint64_t *id, bool *is_denied)
+int capture_identify(kv *db, uint64_t *id)
 {
 	int r = client_feed(db, slice_str("key:00"), 0, note_id, id);
+	bool is_denied = r == KV_EPERM;
 	struct profile profile;
 
-	*is_denied = r == KV_EPERM;
 	if (r != KV_EUSAGE && r != KV_EPERM)
 		return MIN(r, 0);
 	r = profile_read(db, &profile);
 	*id = profile.id;
-	return r == 0 && *is_denied && *id == 0 ? KV_EPERM : r;
+	return r == 0 && is_denied && *id == 0 ? KV_EPERM : r;
 }

@@ -33,8 +33,7 @@ struct capture_options {
 [[nodiscard]] int capture(struct archive *a, const struct capture_options *o);
 
 /* The ID by which an archive knows the store; 0 if it has none. KV_EPERM, and
- * 0, if the user may not learn it. *is_denied: the user may not read the log.
- */
-[[nodiscard]] int capture_identify(kv *db, uint64_t *id, bool *is_denied);
+ * 0, if the user may not learn it. */
+[[nodiscard]] int capture_identify(kv *db, uint64_t *id);
 
 #endif

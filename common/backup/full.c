@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 struct scan {
-	struct volume volume;
-	struct sorter sorter;
+	struct summary *summary;
+	struct sorter *sorter;
 	struct part_numbers parts;
 	struct progress_line *progress;
 	struct buf damaged;    /* the key of the last damaged item */
@@ -30,13 +30,13 @@ static int add_part(struct scan *s, const struct item *item)
 	buf_clear(&s->collection);
 	buf_append_slice(&s->collection, item->key);
 	if (!slice_eq(item->key, buf_slice(&s->damaged)))
-		return collections_add(&s->sorter, &s->parts, item);
+		return collections_add(s->sorter, &s->parts, item);
 	buf_append_slice(&part, item->value);
 	if (buf_failed(&part))
 		return backup_no_memory();
 	part_set_more(part.data);
 	unfinished.value = buf_slice(&part);
-	r = collections_add(&s->sorter, &s->parts, &unfinished);
+	r = collections_add(s->sorter, &s->parts, &unfinished);
 	buf_release(&part);
 	return r;
 }
@@ -47,7 +47,7 @@ static int add_item(void *arg, const struct item *item)
 	struct entry e = entry_from_item(item);
 
 	if (item->damaged) {
-		s->volume.summary.lost +=
+		s->summary->lost +=
 			!slice_eq(item->key, buf_slice(&s->damaged));
 		e = (struct entry){.key = item->key, .flags = ENTRY_DAMAGED};
 		buf_clear(&s->damaged);
@@ -58,60 +58,57 @@ static int add_item(void *arg, const struct item *item)
 	/* The entry would replace the collection's first part. */
 	if (item->damaged && slice_eq(item->key, buf_slice(&s->collection)))
 		return 0;
-	if (++s->volume.summary.entries % 4096 == 0)
-		progress_on_keys(s->progress, s->volume.summary.entries);
+	if (++s->summary->entries % 4096 == 0)
+		progress_on_keys(s->progress, s->summary->entries);
 	return item->part && !item->damaged ? add_part(s, item)
-					    : sorter_add(&s->sorter, &e);
+					    : sorter_add(s->sorter, &e);
 }
 
-static int add_delays(struct scan *s, kv *db)
+static int add_delays(struct scan *s, kv *db, const struct key_range *range)
 {
 	struct delays delays = {0};
 	struct buf key = {0};
-	int r = delays_read(&delays, db, &(struct key_range){0});
+	int r = delays_read(&delays, db, range);
 	size_t n;
 	const struct delay *list = delays_list(&delays, &n);
 
 	for (size_t i = 0; r == 0 && i < n; i++) {
 		const struct entry e = records_delay_entry(&list[i], &key);
 
-		s->volume.summary.entries++;
+		s->summary->entries++;
 		r = buf_failed(&key) ? backup_no_memory()
-				     : sorter_add(&s->sorter, &e);
+				     : sorter_add(s->sorter, &e);
 	}
 	buf_release(&key);
 	delays_release(&delays);
 	return r;
 }
 
-static int copy_all(struct archive *a, kv *db, struct scan *s)
+int full_copy(kv *db, const struct key_range *range, struct sorter *sorter,
+	      struct summary *summary, struct progress_line *progress)
 {
-	struct range all = {.whole = getenv("KV_TOKEN_FILE") != NULL};
-	int r;
+	const struct range keys = {range->prefix, range->from, range->to,
+				   .whole = getenv("KV_TOKEN_FILE") != NULL};
+	struct scan s = {summary, sorter, .progress = progress};
+	int r = client_scan(db, &keys, SCAN_EXACT | SCAN_DAMAGED, add_item,
+			    NULL, &s);
 
-	s->sorter = (struct sorter){
-		.pack = s->volume.pack,
-		.max = a->sort_bytes,
-		.fn = volume_add_run,
-		.arg = &s->volume,
-	};
-	r = client_scan(db, &all, SCAN_EXACT | SCAN_DAMAGED, add_item, NULL, s);
 	if (r == 0)
-		r = add_delays(s, db);
+		r = add_delays(&s, db, range);
 	if (r == 0)
-		r = sorter_flush(&s->sorter);
-	sorter_release(&s->sorter);
-	buf_release(&s->damaged);
-	buf_release(&s->collection);
+		r = sorter_flush(sorter);
+	buf_release(&s.damaged);
+	buf_release(&s.collection);
 	/* After the scan, so that it covers every generated key. */
-	return r != 0 ? r : profile_floor(db, &s->volume.summary.floor);
+	return r != 0 ? r : profile_floor(db, &summary->floor);
 }
 
 int full_backup(struct recorder *r, kv *db, const struct profile *profile,
 		const char *why, struct progress_line *progress)
 {
 	struct archive *a = r->archive;
-	struct scan s = {.progress = progress};
+	struct volume v = {0};
+	struct sorter sorter;
 	struct summary summary = {
 		.kind = VOLUME_FULL,
 		.number = r->last.number + 1,
@@ -127,13 +124,16 @@ int full_backup(struct recorder *r, kv *db, const struct profile *profile,
 	r->store_ms = profile->clock_ms;
 	recorder_read_clocks(r, &summary);
 	if (code == 0)
-		code = archive_begin(a, &summary, &s.volume);
+		code = archive_begin(a, &summary, &v);
+	sorter = archive_sorter(a, &v);
 	if (code == 0)
-		code = copy_all(a, db, &s);
-	summary = s.volume.summary;
+		code = full_copy(db, &(struct key_range){0}, &sorter,
+				 &v.summary, progress);
+	sorter_release(&sorter);
+	summary = v.summary;
 	if (code == 0)
-		code = archive_commit(a, &s.volume);
-	archive_abort(a, &s.volume);
+		code = archive_commit(a, &v);
+	archive_abort(a, &v);
 	if (code != 0)
 		return code;
 	r->last = summary;

@@ -8,6 +8,13 @@
 #include "backup/profile.h"
 #include "backup/recorder.h"
 #include "cli/progress.h"
+#include "proto/json/json_range.h"
+
+/* Scans the range into the sorter, and flushes that. The summary gets the
+ * counts and the token floor. 0 or KV_E... */
+[[nodiscard]] int full_copy(kv *db, const struct key_range *range,
+			    struct sorter *sorter, struct summary *summary,
+			    struct progress_line *progress);
 
 /* Adds a VOLUME_FULL, and says why and what it guarantees. 0 or KV_E... */
 [[nodiscard]] int full_backup(struct recorder *r, kv *db,

@@ -83,13 +83,40 @@ static bool take_clock(const char **at, struct tm *tm)
 	return true;
 }
 
+/* A local time occurs twice if the zone's offset shrinks, so each of the
+ * offsets around it is tried. *again gets the later instant. */
+static time_t from_local(struct tm *tm, uint64_t *again)
+{
+	struct tm fields = *tm;
+	time_t wall = timegm(&fields), found[2];
+	unsigned n = 0;
+
+	tzset();
+	for (int side = -1; side <= 1; side += 2) {
+		time_t t = wall + (side * (time_t)DAY);
+		struct tm near, there;
+
+		if (localtime_r(&t, &near) == NULL)
+			continue;
+		t = wall - near.tm_gmtoff;
+		if (localtime_r(&t, &there) != NULL &&
+		    there.tm_gmtoff == near.tm_gmtoff)
+			found[n++] = t;
+	}
+	if (n < 2 || found[0] == found[1])
+		return mktime(tm);
+	*again = (uint64_t)found[1];
+	return found[0];
+}
+
 /* The rest of the text is the zone; without one the time is local. */
-static bool apply_zone(const char *at, struct tm *tm, time_t *t)
+static bool apply_zone(const char *at, struct tm *tm, time_t *t,
+		       uint64_t *again)
 {
 	int sign = *at == '-' ? -1 : 1, hours = 0, minutes = 0;
 
 	if (*at == '\0') {
-		*t = mktime(tm);
+		*t = from_local(tm, again);
 		return true;
 	}
 	if (skip(&at, "+-")) {
@@ -107,7 +134,7 @@ static bool apply_zone(const char *at, struct tm *tm, time_t *t)
 	return *at == '\0';
 }
 
-static bool parse_iso(const char *at, uint64_t *seconds)
+static bool parse_iso(const char *at, struct moment *out)
 {
 	struct tm tm = {.tm_isdst = -1}, date;
 	time_t t = -1;
@@ -127,9 +154,9 @@ static bool parse_iso(const char *at, uint64_t *seconds)
 	    (skip(&at, "Tt ") && !take_clock(&at, &tm)))
 		return false;
 	skip_blanks(&at);
-	if (!apply_zone(at, &tm, &t) || t < 0)
+	if (!apply_zone(at, &tm, &t, &out->again) || t < 0)
 		return false;
-	*seconds = (uint64_t)t;
+	out->value = (uint64_t)t;
 	return true;
 }
 
@@ -164,6 +191,12 @@ static bool parse_position(const char *at, uint64_t *version)
 			       at[strspn(at, "0123456789abcdef.")] == '\0');
 }
 
+static bool parse_marked(const char *text, const char *mark, uint64_t *number)
+{
+	return strncmp(text, mark, strlen(mark)) == 0 &&
+	       parse_position(text + strlen(mark), number);
+}
+
 int moment_parse(const char *what, const char *text, uint64_t now,
 		 struct moment *out)
 {
@@ -174,20 +207,37 @@ int moment_parse(const char *what, const char *text, uint64_t now,
 		out->kind = MOMENT_LATEST;
 	else if (parse_position(text, &out->value))
 		out->kind = MOMENT_POSITION;
-	else if (strncmp(text, MOMENT_FILE_MARK, strlen(MOMENT_FILE_MARK)) ==
-			 0 &&
-		 parse_position(text + strlen(MOMENT_FILE_MARK), &out->value))
+	else if (parse_marked(text, MOMENT_FILE_MARK, &out->value))
 		out->kind = MOMENT_FILE;
+	else if (parse_marked(text, MOMENT_UNDO_MARK, &out->value))
+		out->kind = MOMENT_UNDO;
 	else if (parse_relative(text, now, &out->value, &ambiguous))
-		return ambiguous != NULL ? duration_refuse_capital_m(what, text,
-								     ambiguous)
-					 : 0;
-	else if (!parse_epoch(text, &out->value) &&
-		 !parse_iso(text, &out->value))
+		out->is_relative = true;
+	else if (!parse_epoch(text, &out->value) && !parse_iso(text, out))
 		return err_set(KV_EUSAGE,
 			       "invalid %s '%s': expected a time such as "
 			       "2026-03-01T12:00:00Z, @1772366400 or '10 "
 			       "minutes ago', or a position",
 			       what, text);
+	return out->is_relative && ambiguous != NULL
+		       ? duration_refuse_capital_m(what, text, ambiguous)
+		       : 0;
+}
+
+int moment_choose(struct moment *m, unsigned *choice)
+{
+	char first[TIME_TEXT_MAX], second[TIME_TEXT_MAX];
+
+	if (m->again == 0)
+		return 0;
+	if (*choice != 1 && *choice != 2)
+		return err_set(KV_EUSAGE,
+			       "that local time occurs twice: write --choice 1 "
+			       "for %s, --choice 2 for %s",
+			       time_text(m->value, first),
+			       time_text(m->again, second));
+	if (*choice == 2)
+		m->value = m->again;
+	m->again = *choice = 0;
 	return 0;
 }

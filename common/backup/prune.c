@@ -8,6 +8,7 @@
 #include "backup/restore_note.h"
 #include "backup/staging.h"
 #include "backup/timeline.h"
+#include "backup/undo.h"
 #include "backup/verify.h"
 #include "base/clock.h"
 
@@ -37,16 +38,17 @@ static bool is_old(const struct member_info *m,
 			      newest->peak.host_ms));
 }
 
-/* The number of members up to the default state, which the backups that
- * restores take do not advance. */
+/* The number of members up to the default state, which is not the last one if
+ * release 0.9.0 has restored from the archive since the last backup. */
 static size_t count_to_default(const struct archive *a)
 {
-	struct restore_note note;
+	const struct moment latest =
+		restore_note_resolve(a, (struct moment){.kind = MOMENT_LATEST});
 	size_t n = a->count;
 
-	if (restore_note_read_latest(a, &note))
-		while (n > 0 && a->members[n - 1].number > note.at.value)
-			n--;
+	while (latest.kind == MOMENT_FILE && n > 0 &&
+	       a->members[n - 1].number > latest.value)
+		n--;
 	return n;
 }
 
@@ -254,8 +256,9 @@ static int prune_timeline(struct archive *a, const struct timeline *t,
 		return r;
 	cutoff = find_cutoff(a, t, &summary, keep);
 	cutoff_ms = MIN(cutoff.store_ms, cutoff.host_ms);
-	if (!find_cut(newest, cutoff, end, &cut))
-		return 0;
+	r = undo_prune(a, cutoff.host_ms);
+	if (r != 0 || !find_cut(newest, cutoff, end, &cut))
+		return r;
 	if (cut.last + 1 < end)
 		advance_cut(&cut, cutoff_ms / 1000);
 	return is_worth_rebasing(a, &cut, earlier_by(cutoff_ms, keep))

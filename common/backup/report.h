@@ -8,16 +8,16 @@
 
 #include "backup/archive.h"
 #include "backup/moment.h"
+#include "backup/scope.h"
 #include "cli/out.h"
 
-/* A dump (cli/dump.h) of the keys with the prefix, in all databases or only in
- * database 0. After a failure it lacks its last line, and may lack its first.
- */
+/* A dump (cli/dump.h) of the keys in the scope. After a failure it lacks its
+ * last line, and may lack its first. */
 [[nodiscard]] int report_dump(struct archive *a, struct moment at,
-			      struct slice prefix, bool database_0,
-			      struct out *out);
+			      struct scope scope, struct out *out);
 
-/* A line for each period and each gap. KV_EDAMAGED after all of them. */
+/* A line for each undo file, and then for each period and each gap. KV_EDAMAGED
+ * after all of them. */
 [[nodiscard]] int report_periods(struct archive *a, bool json, struct out *out);
 
 /* A line for each change of the key, oldest first. KV_ENOTFOUND: it has none.

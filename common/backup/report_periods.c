@@ -4,9 +4,12 @@
 #include "backup/report.h"
 
 #include "backup/timeline.h"
+#include "backup/undo.h"
 #include "base/err.h"
+#include "cli/records.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/param.h>
 
 static void print_times(struct buf *out, bool json, const char *kind,
@@ -46,12 +49,57 @@ static void print_gap(struct buf *out, bool json, const struct period *before,
 	buf_append_str(out, json ? "}\n" : "\t-\t-\t-\n");
 }
 
+static void print_undo(struct buf *out, bool json, const struct undo *u)
+{
+	const struct summary *s = &u->summary;
+	char name[TIME_TEXT_MAX];
+
+	snprintf(name, sizeof(name), MOMENT_UNDO_MARK "%" PRIu64, s->number);
+	print_times(out, json, json ? "undo" : name, s->first, s->first);
+	if (json) {
+		size_t from = out->len;
+
+		buf_printf(out, ",\"at\":\"%s\",\"bytes\":%" PRIu64 ",", name,
+			   u->bytes);
+		json_write_bytes(out, "store", buf_slice(&u->store));
+		buf_append_char(out, ',');
+		json_write_bytes(out, u->scope.is_key ? "key" : "prefix",
+				 u->scope.prefix);
+		record_escape_json(out, from);
+		buf_append_str(out, "}\n");
+		return;
+	}
+	buf_printf(out, "\t-\t-\t%" PRIu64 "\t", u->bytes);
+	record_escape(out, buf_slice(&u->store));
+	buf_append_str(out, u->scope.is_key ? "\tkey\t" : "\tprefix\t");
+	record_escape(out, u->scope.prefix);
+	buf_append_char(out, '\n');
+}
+
+/* One that cannot be read does not hide the history. */
+static void print_undos(const struct archive *a, bool json, struct buf *out)
+{
+	for (size_t i = 0; i < a->nundos; i++) {
+		struct undo u;
+
+		if (a->undos[i].kind != MEMBER_UNDO)
+			continue;
+		if (undo_open(&u, a, a->undos[i].number) == 0)
+			print_undo(out, json, &u);
+		else
+			a->warn();
+		undo_close(&u);
+	}
+}
+
 int report_periods(struct archive *a, bool json, struct out *out)
 {
 	struct timeline t;
 	int r = timeline_read(&t, a);
 	const char *broken = t.broken;
 
+	if (r == 0)
+		print_undos(a, json, &out->buf);
 	for (size_t i = 0; r == 0 && i < t.count; i++) {
 		struct period p = t.periods[i];
 

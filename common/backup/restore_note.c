@@ -19,6 +19,19 @@
 #define SUM_AT (8 * NUMBERS + TIME_TEXT_MAX)
 #define NOTE_BYTES (SUM_AT + 8)
 
+/* The ID of the note on the last ordinary backup. A copy of the archive may
+ * keep that note, so it lapses with the first file after `heir_of`, unless that
+ * is 0.
+ */
+#define LATEST UINT64_MAX
+
+struct restore_note {
+	uint64_t store;	  /* its ID */
+	uint64_t command; /* 0, unless a restore of 0.9.0 was interrupted */
+	struct moment at; /* of LATEST */
+	uint64_t heir_of; /* the archive's last file */
+};
+
 static void path_of(const struct archive *a, uint64_t store,
 		    char path[PATH_MAX])
 {
@@ -34,8 +47,8 @@ static uint64_t *number(struct restore_note *note, size_t i)
 	return all[i];
 }
 
-bool restore_note_read(const struct archive *a, uint64_t store,
-		       struct restore_note *note)
+static bool read_note(const struct archive *a, uint64_t store,
+		      struct restore_note *note)
 {
 	char path[PATH_MAX], bytes[NOTE_BYTES];
 	struct file *f;
@@ -52,28 +65,26 @@ bool restore_note_read(const struct archive *a, uint64_t store,
 	*note = (struct restore_note){.store = store, .at.kind = MOMENT_FILE};
 	for (size_t i = 0; i < NUMBERS; i++)
 		*number(note, i) = get_le64(bytes + 8 * i);
-	memcpy(note->undo, bytes + 8 * NUMBERS, sizeof(note->undo) - 1);
 	return true;
 }
 
-bool restore_note_read_latest(const struct archive *a,
-			      struct restore_note *note)
+static uint64_t last_number(const struct archive *a)
 {
-	return restore_note_read(a, RESTORE_NOTE_LATEST, note) &&
-	       (note->heir_of == 0 ||
-		note->heir_of >= a->members[a->count - 1].number);
+	return a->count != 0 ? a->members[a->count - 1].number : 0;
 }
 
 struct moment restore_note_resolve(const struct archive *a, struct moment at)
 {
 	struct restore_note note;
 
-	return at.kind == MOMENT_LATEST && restore_note_read_latest(a, &note)
+	return at.kind == MOMENT_LATEST && read_note(a, LATEST, &note) &&
+			       (note.heir_of == 0 ||
+				note.heir_of >= last_number(a))
 		       ? note.at
 		       : at;
 }
 
-int restore_note_write(const struct archive *a, const struct restore_note *note)
+static int write_note(const struct archive *a, const struct restore_note *note)
 {
 	char path[PATH_MAX], bytes[NOTE_BYTES] = {0};
 	struct restore_note copy = *note;
@@ -81,7 +92,6 @@ int restore_note_write(const struct archive *a, const struct restore_note *note)
 
 	for (size_t i = 0; i < NUMBERS; i++)
 		put_le64(bytes + 8 * i, *number(&copy, i));
-	memcpy(bytes + 8 * NUMBERS, note->undo, strlen(note->undo));
 	put_le64(bytes + SUM_AT, XXH3_64bits(bytes, SUM_AT));
 	path_of(a, note->store, path);
 	r = fs_replace(a->fs, a->dir, path, bytes, sizeof(bytes));
@@ -92,7 +102,7 @@ int restore_note_write(const struct archive *a, const struct restore_note *note)
 	return 0;
 }
 
-int restore_note_remove(const struct archive *a, uint64_t store)
+static int remove_note(const struct archive *a, uint64_t store)
 {
 	char path[PATH_MAX];
 	int r;
@@ -105,17 +115,38 @@ int restore_note_remove(const struct archive *a, uint64_t store)
 				      : err_sys(-r, "cannot remove '%s'", path);
 }
 
+int restore_note_add_heir(const struct archive *a, uint64_t store)
+{
+	return write_note(
+		a, &(struct restore_note){store, .heir_of = last_number(a)});
+}
+
+int restore_note_remove_latest(const struct archive *a)
+{
+	return remove_note(a, LATEST);
+}
+
+int restore_note_limit_latest(const struct archive *a)
+{
+	struct restore_note note;
+
+	if (!read_note(a, LATEST, &note) || note.heir_of != 0)
+		return 0;
+	note.heir_of = last_number(a);
+	return a->count != 0 ? write_note(a, &note) : remove_note(a, LATEST);
+}
+
 static bool is_heir(const struct archive *a, const struct restore_note *note)
 {
 	return note->command == 0 && a->count != 0 &&
-	       note->heir_of == a->members[a->count - 1].number;
+	       note->heir_of == last_number(a);
 }
 
 bool restore_note_is_heir(const struct archive *a, uint64_t store)
 {
 	struct restore_note note;
 
-	return restore_note_read(a, store, &note) && is_heir(a, &note);
+	return read_note(a, store, &note) && is_heir(a, &note);
 }
 
 struct heir_search {
@@ -130,13 +161,13 @@ static void examine(void *arg, const char *name)
 
 	if (strncmp(name, NAME, strlen(NAME)) != 0 ||
 	    strlen(name) != strlen(NAME) + ID_DIGITS ||
-	    !restore_note_read(s->archive,
-			       strtoull(name + strlen(NAME), NULL, 16), &note))
+	    !read_note(s->archive, strtoull(name + strlen(NAME), NULL, 16),
+		       &note) ||
+	    note.store == LATEST)
 		return;
 	if (is_heir(s->archive, &note))
 		s->found = true;
-	else if (note.command == 0 &&
-		 restore_note_remove(s->archive, note.store) != 0)
+	else if (remove_note(s->archive, note.store) != 0)
 		s->archive->warn();
 }
 

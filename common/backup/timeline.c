@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "segment/format.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -110,7 +111,7 @@ static void begin_period(struct reading *r, size_t i, const struct summary *s)
 	close_period(r);
 	r->period = (struct period){
 		.base = i,
-		.is_full = s->kind == VOLUME_FULL,
+		.is_full = s->kind == VOLUME_FULL || s->kind == VOLUME_UNDO,
 		.first = timeline_base_start(s, &r->last),
 		.from = s->to.version,
 		.adjoins = adjoins,
@@ -324,8 +325,8 @@ static int refuse(const struct timeline *t, const struct archive *a,
 	if (next == t->count)
 		return err_cause_set(
 			CAUSE_NOT_ARCHIVED, KV_EDATA,
-			"cannot restore %s: '%s' ends at %s; back up "
-			"again, or omit --at for that state",
+			"cannot restore %s: '%s' ends at %s; omit --at for "
+			"that state, or back up again",
 			wanted, a->dir, end);
 	bound_text(at, t->periods[next].first, t->periods[next].from, start);
 	if (next == 0)
@@ -624,26 +625,6 @@ static int find_file(const struct timeline *t, const struct archive *a,
 		       at.value, a->dir);
 }
 
-struct moment timeline_pin(const struct archive *a, const struct point *p)
-{
-	return (struct moment){MOMENT_FILE, a->members[p->last].number,
-			       p->version, MAX(p->time_ms, 1)};
-}
-
-void timeline_name_latest(const struct timeline *t, const struct archive *a,
-			  char text[TIME_TEXT_MAX])
-{
-	const struct period *last = &t->periods[t->count - 1];
-	const struct moment at = {.kind = MOMENT_POSITION, .value = last->to};
-	bool is_unique = !last->is_full;
-
-	for (const struct period *p = t->periods; p != last; p++)
-		is_unique &= compare(at, p) != 0;
-	snprintf(text, TIME_TEXT_MAX, "%s%" PRIu64,
-		 is_unique ? "" : MOMENT_FILE_MARK,
-		 is_unique ? last->to : a->members[last->end - 1].number);
-}
-
 int timeline_find(const struct timeline *t, struct archive *a, struct moment at,
 		  struct point *out)
 {
@@ -651,6 +632,7 @@ int timeline_find(const struct timeline *t, struct archive *a, struct moment at,
 		return err_set(
 			KV_EDAMAGED, "cannot restore the latest state: %s",
 			t->broken[0] != '\0' ? t->broken : "there is no base");
+	assert(at.kind != MOMENT_UNDO && at.again == 0);
 	*out = (struct point){.timeline = t, .version = UINT64_MAX};
 	if (at.kind == MOMENT_TIME)
 		return find_time(t, a, at, out);
@@ -662,6 +644,39 @@ int timeline_find(const struct timeline *t, struct archive *a, struct moment at,
 	out->last = out->period->end - 1;
 	out->time_ms = out->period->until_ms;
 	return 0;
+}
+
+/* The next backup may add commits to the archive's last second. */
+bool timeline_is_fixed(const struct timeline *t, struct moment at)
+{
+	const struct member_info *last =
+		timeline_member(t, t->periods[t->count - 1].end - 1);
+
+	return at.kind == MOMENT_TIME
+		       ? !at.is_relative && at.value < settled_until(last)
+		       : at.kind != MOMENT_LATEST;
+}
+
+void timeline_fix(struct archive *a, const struct point *p, struct moment *at,
+		  unsigned *choice)
+{
+	const uint64_t end = timeline_member(p->timeline, p->last)->to;
+	const unsigned given = a->choice;
+	bool is_found = false;
+	struct point found;
+
+	*at = (struct moment){MOMENT_POSITION, .value = MIN(p->version, end)};
+	for (unsigned i = 0;
+	     !p->period->is_full && !is_found && i <= CHOICES_MAX; i++) {
+		*choice = a->choice = i;
+		is_found = timeline_find(p->timeline, a, *at, &found) == 0 &&
+			   (i == 0 || found.period == p->period);
+	}
+	a->choice = given;
+	if (is_found)
+		return;
+	*at = (struct moment){MOMENT_FILE, .value = a->members[p->last].number};
+	*choice = 0;
 }
 
 int timeline_merge(struct archive *a, const struct point *p, struct merger *m)

@@ -15,7 +15,7 @@
 
 struct period {
 	size_t base, end; /* its members; `end` is the first after them */
-	bool is_full;	  /* a VOLUME_FULL alone */
+	bool is_full;	  /* a VOLUME_FULL or VOLUME_UNDO alone */
 	uint64_t first, until_ms;
 	uint64_t last; /* second; after until_ms if the clock was set back */
 	uint64_t from, to; /* positions */
@@ -75,13 +75,12 @@ struct point {
 [[nodiscard]] int timeline_find(const struct timeline *t, struct archive *a,
 				struct moment at, struct point *out);
 
-/* The moment that keeps meaning this state when the archive grows. */
-struct moment timeline_pin(const struct archive *a, const struct point *p);
+/* Whether the moment will mean the same state when the archive has grown. */
+bool timeline_is_fixed(const struct timeline *t, struct moment at);
 
-/* What --at takes for the latest state: its position, unless that is ambiguous.
- */
-void timeline_name_latest(const struct timeline *t, const struct archive *a,
-			  char text[TIME_TEXT_MAX]);
+/* Sets such a moment for the state, and the choice that it needs, or 0. */
+void timeline_fix(struct archive *a, const struct point *p, struct moment *at,
+		  unsigned *choice);
 
 /* Adds the runs of that state to the merger. */
 [[nodiscard]] int timeline_merge(struct archive *a, const struct point *p,

@@ -116,6 +116,22 @@ static bool is_reported(const struct timeline *t)
 	return strcmp(t->broken, err_text()) == 0;
 }
 
+static int verify_undos(struct archive *a, size_t *faults)
+{
+	for (size_t i = 0; i < a->nundos; i++) {
+		int r = a->undos[i].kind == MEMBER_UNDO
+				? verify_member(a, a->undos[i])
+				: 0;
+
+		if (r != 0 && r != KV_EDAMAGED && r != KV_EIO)
+			return r;
+		if (r != 0)
+			a->warn();
+		*faults += r != 0;
+	}
+	return 0;
+}
+
 int verify_archive(struct archive *a)
 {
 	struct timeline t;
@@ -141,6 +157,8 @@ int verify_archive(struct archive *a)
 		r = 0;
 	}
 	timeline_release(&t);
+	if (r == 0)
+		r = verify_undos(a, &faults);
 	if (r != 0 || faults == 0)
 		return r;
 	if (faults == lacking)

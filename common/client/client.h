@@ -5,6 +5,7 @@
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
+#include "base/buf.h"
 #include "kv.h"
 #include "txn/request.h"
 
@@ -93,6 +94,24 @@ enum scan_flag {
 typedef int client_item_fn(void *arg, const struct item *item);
 int client_scan(kv *db, const struct range *range, unsigned flags,
 		client_item_fn *fn, int (*after_page)(void *arg), void *arg);
+
+/* The same scan for a caller that fetches each page itself. Set the first
+ * four, and zero the rest. */
+struct client_pages {
+	kv *db;
+	struct range range;
+	unsigned flags; /* SCAN_EXACT, SCAN_INTERLEAVED */
+	bool strings_only;
+	struct reply page; /* valid until the next call on the kv */
+	bool has_ended;	   /* that page is the last */
+	struct buf cursor;
+	kv *snapshot;
+};
+
+/* A page may be empty although more follow. Errors as client_ask(). */
+int client_next_page(struct client_pages *p);
+/* After this, the scan can begin again, with another range. */
+void client_end_pages(struct client_pages *p);
 
 /* The same for one key: all parts of a collection, from a snapshot. */
 int client_scan_key(kv *db, struct slice key, client_item_fn *fn, void *arg);

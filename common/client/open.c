@@ -221,6 +221,16 @@ const char *open_named_dir(const struct kv_options *o)
 		       : from_environment("KV_DIR");
 }
 
+const char *open_describe(const struct kv_options *o, char room[PATH_MAX])
+{
+	const char *address, *dir;
+
+	(void)named_place(o, &address, &dir);
+	if (dir == NULL)
+		return address;
+	return realpath(dir, room) != NULL ? room : dir;
+}
+
 int open_create_parents(const struct kv_options *o)
 {
 	const char *address, *dir;

@@ -7,6 +7,8 @@
 #include "client/transport.h"
 #include "kv.h"
 
+#include <limits.h>
+
 /* In the order: address, dir (through its server, else in this process),
  * $KV_ADDR or $KV_DIR, 127.0.0.1:65432. Errors as in transport.h and store.h.
  */
@@ -24,6 +26,9 @@ int open_snapshot(struct transport **out, const char *dir);
 
 /* The directory that *o or the environment names; or NULL. */
 const char *open_named_dir(const struct kv_options *o);
+
+/* The absolute path of that directory, or else the address, for people. */
+const char *open_describe(const struct kv_options *o, char room[PATH_MAX]);
 
 /* Durably creates the missing parents of that directory, if there is one. */
 int open_create_parents(const struct kv_options *o);

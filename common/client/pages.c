@@ -162,51 +162,60 @@ static bool begins_snapshot(const struct request *req, const struct reply *page)
 		page->nitems < req->range.limit);
 }
 
-/* A page may be empty and still have a cursor. */
+int client_next_page(struct client_pages *p)
+{
+	const bool is_first = p->cursor.len == 0;
+	struct request req = {
+		.op = OP_SCAN,
+		.range = p->range,
+		.has_range = true,
+		.cursor = buf_slice(&p->cursor),
+		.exact_deadlines = (p->flags & SCAN_EXACT) != 0,
+		.reads_ahead = !is_first && p->range.limit == 0 &&
+			       (p->flags & SCAN_INTERLEAVED) == 0,
+	};
+	kv *db = p->snapshot != NULL ? p->snapshot : p->db;
+	int r = p->strings_only ? client_ask(db, &req, &p->page)
+				: client_ask_any_type(db, &req, &p->page);
+
+	if (r != 0)
+		return r;
+	if (is_first && p->snapshot == NULL &&
+	    begins_snapshot(&req, &p->page) &&
+	    (p->snapshot = client_bypass(db)) != NULL)
+		return client_next_page(p);
+	p->has_ended = p->page.cursor.len == 0;
+	return keep_cursor(&p->cursor, p->page.cursor);
+}
+
+void client_end_pages(struct client_pages *p)
+{
+	kv_close(p->snapshot);
+	buf_release(&p->cursor);
+	*p = (struct client_pages){p->db, p->range, p->flags,
+				   .strings_only = p->strings_only};
+}
+
 static int scan(kv *db, const struct range *range, const struct scan *s,
 		struct damage *damage)
 {
-	struct request req = {
-		.op = OP_SCAN,
-		.range = *range,
-		.has_range = true,
-		.exact_deadlines = (s->flags & SCAN_EXACT) != 0,
-	};
+	struct client_pages p = {db, *range, s->flags,
+				 .strings_only = s->strings_only};
 	uint64_t left = range->limit != 0 ? range->limit : UINT64_MAX;
 	/* The server would count the items that are left out. */
 	bool sends_limit =
 		range->limit != 0 && (s->flags & SCAN_DATABASE_0) == 0;
-	struct buf cursor;
-	struct reply reply;
-	kv *snapshot = NULL;
-	bool more = true;
 	int r = 0;
 
-	buf_init(&cursor);
-	while (r == 0 && more) {
-		req.cursor = buf_slice(&cursor);
-		req.range.limit = sends_limit ? left : 0;
-		req.reads_ahead = cursor.len != 0 && !sends_limit &&
-				  (s->flags & SCAN_INTERLEAVED) == 0;
-		r = s->strings_only ? client_ask(db, &req, &reply)
-				    : client_ask_any_type(db, &req, &reply);
-		if (r == 0 && snapshot == NULL && cursor.len == 0 &&
-		    begins_snapshot(&req, &reply) &&
-		    (snapshot = client_bypass(db)) != NULL) {
-			db = snapshot;
-			continue;
-		}
+	while (r == 0 && !p.has_ended && left != 0) {
+		p.range.limit = sends_limit ? left : 0;
+		r = client_next_page(&p);
 		if (r == 0)
-			r = each_item(&reply, s, &left, damage);
-		if (r != 0)
-			break;
-		more = reply.cursor.len != 0 && left != 0;
-		r = keep_cursor(&cursor, reply.cursor);
+			r = each_item(&p.page, s, &left, damage);
 		if (r == 0 && s->after_page != NULL)
 			r = s->after_page(s->arg);
 	}
-	kv_close(snapshot);
-	buf_release(&cursor);
+	client_end_pages(&p);
 	return r;
 }
 

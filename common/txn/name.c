@@ -104,6 +104,17 @@ bool name_covers(struct slice name, struct slice key, uint64_t issued)
 		 !is_issued(rest.data + rest.len - SERIAL_DIGITS, issued)));
 }
 
+bool name_owns(struct slice name, struct slice key)
+{
+	struct slice rest = slice_from(key, name.len);
+
+	if (!name_covers(name, key, ISSUED_UNKNOWN))
+		return false;
+	return name_trailing_digits(name) == 0 ||
+	       without_serials(without_dead_serials(rest)).len == 0 ||
+	       (rest.len == ROW_KEY_DIGITS && rest.data[0] == '0');
+}
+
 /* A serial number starts with 0 until the store is restored from a dump. Then
  * it resembles a time in microseconds, so the separator has to match as well.
  */

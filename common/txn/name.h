@@ -19,6 +19,9 @@
 /* The length of the serial number at the end of a generated key. */
 #define SERIAL_DIGITS 16u
 
+/* The same for the number of a row that an import has numbered. */
+#define ROW_KEY_DIGITS 10u
+
 /* Before a serial number, '~' or this (U+10FFFF) sorts it after other keys. */
 #define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
 
@@ -28,6 +31,11 @@ bool name_is_bare(struct slice name);
  * (ops/floor.h): a higher number, such as a time, is no serial number. */
 #define ISSUED_UNKNOWN UINT64_MAX
 bool name_covers(struct slice name, struct slice key, uint64_t issued);
+
+/* Whether a command that replaces or renames the name may take the key. Unlike
+ * a queue, a name that ends in a digit owns further digits only if they are a
+ * serial number, or the number of a sheet's row. */
+bool name_owns(struct slice name, struct slice key);
 
 /* Whether a worker on the queue runs the key: the name covers it, and it is no
  * generated key of a nested queue, as print:colour:SERIAL is in print:. */

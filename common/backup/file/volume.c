@@ -165,7 +165,8 @@ int volume_finish(struct volume *v)
 	put_le32(bytes + 4, SUMMARY_BYTES - 8);
 	for (size_t i = 0; i < FIELDS; i++)
 		put_le64(bytes + 8 + 8 * i, *field(&v->summary, i));
-	put_le64(tail, ARCHIVE_FORMAT);
+	put_le64(tail, v->summary.kind == VOLUME_UNDO ? ARCHIVE_FORMAT
+						      : HISTORY_FORMAT);
 	put_le64(tail + 8, get_le64(MAGIC));
 	put_le64(tail + 16, XXH3_64bits(bytes, SUMMARY_BYTES - 8));
 	r = pack_put_plain(v->pack, slice_of(bytes, sizeof(bytes)));
@@ -196,7 +197,7 @@ int volume_read_summary(struct volume *v)
 	for (size_t i = 0; i < FIELDS; i++)
 		*field(&v->summary, i) = get_le64(bytes + 8 + 8 * i);
 	return s->directory.offset + s->directory.size == at &&
-			       s->kind >= VOLUME_BASE && s->kind <= VOLUME_FULL
+			       s->kind >= VOLUME_BASE && s->kind <= VOLUME_UNDO
 		       ? read_extension(v, get_le64(tail))
 		       : pack_damaged(p, at);
 }

@@ -10,12 +10,16 @@
 #include "backup/file/sorter.h"
 #include "store/feed.h"
 
-#define ARCHIVE_FORMAT 3u
+/* The highest version. It adds only VOLUME_UNDO, so the files of the history
+ * keep the one before, and the last release can still restore them. */
+#define ARCHIVE_FORMAT 4u
+#define HISTORY_FORMAT 3u
 
 enum volume_kind {
 	VOLUME_BASE = 1,    /* all keys at position `to` */
 	VOLUME_CHANGES = 2, /* the commits after `from`, up to `to` */
 	VOLUME_FULL = 3,    /* all keys from a scan; it has no position */
+	VOLUME_UNDO = 4,    /* the same, outside the history: see undo.h */
 };
 
 /* Readings of the store's clock and of the backup host's. Either may be wrong.

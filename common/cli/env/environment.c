@@ -82,7 +82,7 @@ int environment_check_prefix(struct slice prefix)
 	key_text(prefix, text);
 	return err_set(KV_EUSAGE,
 		       "the prefix '%s' would also match other names: end it "
-		       "with its separator, as in '%s:'",
+		       "with its separator, as in '%s:', or add --any-suffix",
 		       text, text);
 }
 

@@ -8,10 +8,9 @@
 #include "base/input.h"
 #include "base/number.h"
 #include "cli/batch.h"
-#include "cli/database.h"
 #include "cli/load/compare.h"
 #include "cli/load/numbered.h"
-#include "cli/load/replace.h"
+#include "cli/load/replacement.h"
 #include "cli/load/replay.h"
 #include "cli/load/restore.h"
 #include "cli/load/unchanged.h"
@@ -19,6 +18,7 @@
 #include "client/client.h"
 #include "client/open.h"
 #include "proto/json/json.h"
+#include "txn/database.h"
 #include "types/part.h"
 
 #include <errno.h>
@@ -40,28 +40,23 @@ struct load {
 	uint64_t stored, checked, expired;
 	size_t bytes;	       /* of the batch */
 	uint64_t line_max;     /* of the server; 0: not asked yet */
-	size_t elements;       /* of its collections; after a check, of all */
+	size_t elements;       /* of its collections */
 	struct buf collection; /* the key of the first in a dump */
 	bool may_conflict;     /* one of its keys looks generated */
 	/* With a chunk, a large collection takes several writes: */
 	struct change divided;
 	struct part rest; /* its elements that are left */
 	struct buf piece;
+	bool is_vacant; /* the store had no key with the input's prefix */
 	/* Of a dump with --replace: */
-	bool in_pieces; /* it is too large for one write */
 	struct buf last_key;
+	uint64_t expires_ms; /* for records without their own */
 };
 
 /* Looking at the clock for each record would cost more than reading it. */
 #define SHOWN_EACH 1024u
 /* Bytes of input: less is done before anyone looks. */
 #define SHOWN_FROM 4096u
-
-/* Bytes of a dump that are one write. The smallest --max-memory allows it. */
-#define PIECE_BYTES (1u << 20)
-
-/* Other writes wait while the server stores elements, so a write has few. */
-#define PIECE_ELEMENTS 4000u
 
 /* The directory is closed when the input has paused for this long. */
 #define IDLE_MS 500
@@ -78,9 +73,7 @@ struct load {
 
 #define COMPARED_AT_ONCE 10000u
 
-/* A larger dump replaces its prefix in pieces, which bounds the memory. */
-#define REPLACE_BYTES (16u << 20)
-/* More would keep other writes waiting for seconds. */
+/* A replacement with more would keep other writes waiting for seconds. */
 #define REPLACE_ELEMENTS 100000u
 
 static bool is_dump(const struct load *l)
@@ -110,7 +103,7 @@ static bool is_full(const struct load *l, uint64_t began)
 			(is_dividing(l) || is_dump(l) || is_redis(l)));
 	if (is_redis(l))
 		return l->elements >= PIECE_ELEMENTS;
-	return is_dump(l) && (l->options->replace == NULL || l->in_pieces) &&
+	return is_dump(l) &&
 	       (reader_text_bytes(l->reader) - began >= PIECE_BYTES ||
 		l->elements >= PIECE_ELEMENTS);
 }
@@ -118,7 +111,6 @@ static bool is_full(const struct load *l, uint64_t began)
 /* What only makes sense in one write. */
 static int check_record(struct load *l, const struct change *c)
 {
-	const char *prefix = l->options->replace;
 	uint64_t number = reader_line(l->reader);
 	int r;
 
@@ -128,8 +120,8 @@ static int check_record(struct load *l, const struct change *c)
 			"conditions cannot be combined with --chunk");
 	if (c->condition != KV_ALWAYS && !l->options->check_only)
 		buf_append(&l->lines, (char *)&number, sizeof(number));
-	r = prefix != NULL && !l->options->is_literal
-		    ? replace_check_key(prefix, c->key)
+	r = l->options->replace != NULL
+		    ? prefix_check_key(bulk_prefix(l->options), c->key)
 		    : 0;
 	return r != 0 ? reader_blame(l->reader, number, r, err_text()) : 0;
 }
@@ -283,10 +275,7 @@ static int open_store(struct load *l)
 	if (r == 0 && l->options->fenced)
 		r = client_fence(l->db);
 	if (r == 0 && l->options->replace != NULL)
-		r = database_check_prefix(l->db,
-					  slice_str(l->options->replace));
-	if (r == 0 && l->options->replace != NULL && !l->options->is_literal)
-		r = replace_check_store(l->options->replace, l->db);
+		return prefix_check_store(bulk_prefix(l->options), l->db);
 	if (r != 0 || !is_dump(l))
 		return r;
 	l->restore = (struct restore){.db = l->db};
@@ -308,6 +297,41 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
+/* Before the first chunk. Later ones would meet the keys of earlier ones. */
+static int check_vacancy(struct load *l)
+{
+	const char *added = l->options->input.prefix;
+	struct slice key = l->batch.changes->key, name;
+	int r;
+
+	(void)key_database(key, &name);
+	key.len -= name.len - MIN(name.len, added != NULL ? strlen(added) : 0);
+	r = unchanged_prefix_is_vacant(l->db, key);
+	l->is_vacant = r == 1;
+	return MIN(r, 0);
+}
+
+static int write_batch(struct load *l, struct request *req, struct reply *reply)
+{
+	const struct bulk_options *o = l->options;
+	int r = 0;
+
+	if (is_dump(l))
+		return restore_store(&l->restore, req, reply);
+	/* numbered_check() has already left out the rows that are there. */
+	if (!req->has_range && (!reader_is_document(l->reader) ||
+				(reader_numbers_rows(l->reader) && !o->force)))
+		return client_ask(l->db, req, reply);
+	if (o->chunk != 0 && l->stored == 0)
+		r = check_vacancy(l);
+	if (r != 0 || l->is_vacant)
+		return r != 0 ? r : client_ask(l->db, req, reply);
+	return unchanged_write(l->db, req,
+			       (struct unchanged_options){
+				       o->chunk == 0 && !o->per_tag, o->fenced},
+			       reply);
+}
+
 static int store_batch(struct load *l, bool is_last)
 {
 	struct request req = {
@@ -317,14 +341,14 @@ static int store_batch(struct load *l, bool is_last)
 		.per_tag = l->options->per_tag,
 		.debug_unreliable = l->options->debug_unreliable,
 		.exact_deadlines = is_dump(l) && l->batch.count != 0,
-		.has_range = l->options->replace != NULL && !l->in_pieces,
+		.has_range = l->options->replace != NULL,
 	};
 	struct reply reply = {0};
 	int r = 0;
 
 	if (req.has_range)
 		req.range.prefix = slice_str(l->options->replace);
-	if (req.has_range && l->batch.count == 0 && !is_dump(l))
+	if (req.has_range && l->batch.count == 0)
 		return err_set(KV_EDATA, "no input records for --replace: use "
 					 "kv-del --prefix to delete keys");
 	if (l->db == NULL)
@@ -342,15 +366,8 @@ static int store_batch(struct load *l, bool is_last)
 		show_sent(l, 0, 0);
 		client_watch(l->db, show_sent, l);
 	}
-	if (req.has_range && l->batch.count == 0)
-		req.op = OP_DELETE;
-	if (r == 0 && req.nchanges != 0 &&
-	    l->options->input.format == INPUT_FOLDER)
-		r = unchanged_write(l->db, &req,
-				    l->options->chunk == 0 && !req.per_tag);
-	else if (r == 0 && (req.nchanges != 0 || req.has_range))
-		r = is_dump(l) ? restore_store(&l->restore, &req, &reply)
-			       : client_ask(l->db, &req, &reply);
+	if (r == 0 && req.nchanges != 0)
+		r = write_batch(l, &req, &reply);
 	if (r == 0)
 		l->stored += l->batch.count - is_dividing(l);
 	if (r == KV_ECONDITION && reader_numbers_rows(l->reader) &&
@@ -402,10 +419,6 @@ static int load_all(struct load *l)
 	while (more == 1 && r == 0) {
 		more = gather(l);
 		r = more < 0 ? more : store_batch(l, more == 0);
-		if (r == 0 && l->in_pieces)
-			r = restore_delete_others(
-				&l->restore, slice_str(l->options->replace),
-				&l->batch, more == 0);
 		if (r == 0 && more == 1)
 			r = client_take_turns(l->db);
 		if (r == 0)
@@ -416,7 +429,7 @@ static int load_all(struct load *l)
 	return r != 0 ? explain(r, l) : restore_check_end(&l->restore);
 }
 
-/* A replacement in pieces relies on it. */
+/* The merge with the store relies on it. */
 static int check_order(struct load *l, const struct change *c)
 {
 	struct slice key = c->key;
@@ -443,7 +456,6 @@ static int check_all(struct load *l)
 			r = check_order(l, &change);
 		if (r != 0)
 			break;
-		l->elements += change_elements(&change);
 		l->may_conflict |= restore_may_conflict(&change);
 		if (change.part && l->collection.len == 0)
 			buf_append_slice(&l->collection, change.key);
@@ -460,32 +472,62 @@ static int check_all(struct load *l)
 	return r;
 }
 
+static int read_dump(void *arg, sorted_record_fn *fn, void *fn_arg)
+{
+	struct load *l = arg;
+	struct change change;
+	int r = reader_rewind(l->reader);
+
+	while (r == 0 && (r = reader_next(l->reader, &change)) == 1) {
+		if (change.expires_ms == 0)
+			change.expires_ms = l->expires_ms;
+		r = fn(fn_arg, &change);
+	}
+	return r;
+}
+
 /* In one write, unless it is too large for us or for the store. */
+static int write_replacement(struct load *l, struct replacement *x)
+{
+	int r = KV_ETOOBIG;
+
+	if (difference_is_small(x->difference) &&
+	    x->difference->changed.elements <= REPLACE_ELEMENTS)
+		r = replacement_write_at_once(x);
+	if (r != KV_ETOOBIG && r != KV_ENOMEM)
+		return r;
+	err_set(0, "warning: the replacement is too large for one atomic "
+		   "write; until it ends, clients see old and new keys");
+	l->options->input.warn();
+	return replacement_write_in_steps(x);
+}
+
 static int replace_by_dump(struct load *l)
 {
-	bool fits = reader_text_bytes(l->reader) <= REPLACE_BYTES &&
-		    l->elements <= REPLACE_ELEMENTS;
+	struct difference d = {{read_dump, l},
+			       {.prefix = slice_str(l->options->replace)},
+			       .progress = &l->progress};
+	struct replacement x = {.difference = &d,
+				.floor = reader_floor(l->reader),
+				.debug_unreliable =
+					l->options->debug_unreliable};
 	int r;
 
 	if (l->checked == 0 && !l->options->force)
 		return err_set(KV_EDATA,
 			       "the dump has no keys: add --force to delete "
 			       "all keys with the --replace prefix");
-	r = reader_rewind(l->reader);
-	if (r == 0 && fits) {
-		r = load_all(l);
-		if (r != KV_ETOOBIG && r != KV_ENOMEM)
-			return r;
-		r = reader_rewind(l->reader);
-	}
-	if (r != 0)
-		return r;
-	progress_erase(&l->progress);
-	err_set(0, "warning: the replacement is too large for one atomic "
-		   "write; until it ends, clients see old and new keys");
-	l->options->input.warn();
-	l->in_pieces = true;
-	return load_all(l);
+	l->expires_ms = client_expiry(l->options->ttl_ms);
+	progress_begin_quietly(&l->progress, l->progress.fd);
+	r = open_store(l);
+	x.db = l->db;
+	if (r == 0)
+		r = difference_find(&d, l->db);
+	if (r == 0)
+		r = write_replacement(l, &x);
+	l->stored = x.stored;
+	difference_release(&d);
+	return r != 0 ? explain(r, l) : 0;
 }
 
 /* A piece ends only between keys, and not within one atomic write. */
@@ -558,8 +600,9 @@ static int load_checked(struct load *l)
 	return r != 0 ? r : load_all(l);
 }
 
-int bulk_load_fd(const struct kv_options *where, int fd, const char *name,
-		 const struct bulk_options *options, uint64_t *count)
+static int bulk_load_fd(const struct kv_options *where, int fd,
+			const char *name, const struct bulk_options *options,
+			uint64_t *count)
 {
 	struct load l = {.where = where, .options = options};
 	uint64_t size = fd >= 0 ? input_bytes_left(fd) : 0;

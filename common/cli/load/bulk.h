@@ -5,6 +5,7 @@
 #define CLIENT_BULK_H
 
 #include "cli/load/reader.h"
+#include "cli/prefix.h"
 #include "kv.h"
 
 struct out;
@@ -15,7 +16,7 @@ struct bulk_options {
 	uint64_t ttl_ms;     /* for records that bring none; 0: for ever */
 	const char *replace; /* prefix of what they replace; NULL: nothing */
 	bool force;	     /* a dump for `replace` may be empty */
-	bool is_literal; /* `replace` is a prefix even if it is a bare name */
+	bool any_suffix;     /* see cli/prefix.h */
 	bool debug_unreliable;
 	bool per_tag;	 /* see request.per_tag */
 	bool fenced;	 /* see client_fence() */
@@ -24,6 +25,13 @@ struct bulk_options {
 	struct out *dry_run;
 	int progress_fd; /* it is shown there if that is a terminal; -1 */
 };
+
+/* Only if `replace` is not NULL. */
+static inline struct prefix_choice bulk_prefix(const struct bulk_options *o)
+{
+	return (struct prefix_choice){slice_str(o->replace),
+				      .any_suffix = o->any_suffix};
+}
 
 /*
  * Reads records from `file` (NULL or "-": standard input) to its end and
@@ -39,11 +47,12 @@ struct bulk_options {
  * A dump is known by its first line, whatever the format. It is checked to its
  * end before any of it is stored, and then stored in several writes, since it
  * may be larger than one can be. Its token floor is stored first. With
- * `replace` it is one write if it fits.
+ * `replace`, see replacement.h.
  *
  * The keys of a Redis are stored in several writes as they are read.
  *
- * Files of a folder that the store already has are not written again.
+ * Keys that the store already has are not written again if the input is a
+ * document (reader_is_document()), or with `replace`.
  *
  * A change stream is replayed as it arrives: see replay.h.
  *
@@ -52,8 +61,5 @@ struct bulk_options {
  */
 int bulk_load(const struct kv_options *where, const char *file,
 	      const struct bulk_options *options, uint64_t *count);
-/* The same for input that is open; `name` is for messages. */
-int bulk_load_fd(const struct kv_options *where, int fd, const char *name,
-		 const struct bulk_options *options, uint64_t *count);
 
 #endif

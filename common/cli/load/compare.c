@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "cli/records.h"
+#include "cli/load/verdict.h"
 #include "client/client.h"
 #include "client/open.h"
 #include "ops/ops.h"
@@ -31,7 +31,7 @@ struct record {
 	struct slice key;
 	size_t number; /* in the input */
 	struct digest digest;
-	const char *verdict; /* NULL: no difference */
+	enum verdict verdict;
 	enum kv_condition condition;
 	uint64_t if_version;
 	bool only_checks;
@@ -135,23 +135,44 @@ int comparison_add(struct comparison *c, const struct change *change)
 
 /* ---- what the store has ---- */
 
-static const char *judge(const struct digest *old, const struct digest *new)
+static enum verdict judge(const struct digest *old, const struct digest *new)
 {
 	uint64_t later = MAX(old->expires_ms, new->expires_ms);
 
 	if (!old->exists || !new->exists)
-		return old->exists ? "delete" : new->exists ? "add" : NULL;
+		return old->exists   ? VERDICT_DELETE
+		       : new->exists ? VERDICT_ADD
+				     : VERDICT_SAME;
 	return old->hash != new->hash ||
 			       later - MIN(old->expires_ms, new->expires_ms) >
 				       EXPIRY_SLACK_MS
-		       ? "change"
-		       : NULL;
+		       ? VERDICT_CHANGE
+		       : VERDICT_SAME;
 }
 
 static int take_part(void *digest, const struct item *item)
 {
 	digest_item(digest, item);
 	return 0;
+}
+
+int collection_is_stored(kv *db, const struct change *const *parts, size_t n,
+			 const struct item *first)
+{
+	struct digest old = {0}, new = {0};
+	int r = 0;
+
+	for (size_t i = 0; i < n; i++)
+		digest_item(&new, &(struct item){.value = parts[i]->value,
+						 .found = true,
+						 .part = true});
+	if (item_is_last(first))
+		digest_item(&old, first);
+	else
+		r = client_scan_key(db, parts[0]->key, take_part, &old);
+	return r == KV_EDAMAGED ? 0
+	       : r != 0		? r
+				: judge(&old, &new) == VERDICT_SAME;
 }
 
 static int check_condition(const struct record *r, const struct item *stored)
@@ -214,15 +235,12 @@ struct merge {
 	const struct record *next, *end;
 };
 
-static int print(struct comparison *c, const char *verdict, struct slice key)
+static int print(struct comparison *c, enum verdict verdict, struct slice key)
 {
-	if (verdict == NULL)
+	if (verdict == VERDICT_SAME)
 		return 0;
 	c->differences++;
-	buf_printf(&c->out->buf, "%s\t", verdict);
-	record_escape(&c->out->buf, key);
-	buf_append_char(&c->out->buf, '\n');
-	return out_step(c->out);
+	return verdict_print(c->out, verdict, key);
 }
 
 static int take_stored_key(void *arg, const struct item *item)
@@ -236,7 +254,7 @@ static int take_stored_key(void *arg, const struct item *item)
 		r = print(m->c, m->next->verdict, m->next->key);
 	if (r != 0 || order == 0 || slice_eq(item->key, buf_slice(&m->c->done)))
 		return r;
-	return print(m->c, "delete", item->key);
+	return print(m->c, VERDICT_DELETE, item->key);
 }
 
 static int print_piece(struct comparison *c, bool is_last)

@@ -36,4 +36,10 @@ int comparison_end_piece(struct comparison *c, bool is_last);
 
 void comparison_release(struct comparison *c);
 
+/* 1 if the store has a collection with the elements of these parts, in whatever
+ * order the input has them, and without a TTL; 0 if not. `first` is the item
+ * that the store has returned for the key. */
+int collection_is_stored(kv *db, const struct change *const *parts, size_t n,
+			 const struct item *first);
+
 #endif

@@ -4,42 +4,13 @@
 #include "cli/load/numbered.h"
 
 #include "base/err.h"
-#include "cli/sheet/row_key.h"
+#include "cli/load/unchanged.h"
 #include "client/client.h"
 #include "txn/name.h"
 
 #include <sys/param.h>
 
 #define KEYS_AT_ONCE 512u
-
-/* 1 if the store has no key among those of the rows, 0 if it may, or an error.
- */
-static int is_vacant(kv *db, const struct change *rows, size_t n)
-{
-	struct request req = {
-		.op = OP_SCAN,
-		.has_range = true,
-		.range = {.from = rows->key, .limit = 1, .keys_only = true}};
-	struct slice last = rows->key;
-	struct reply reply;
-	int r;
-
-	for (size_t i = 1; i < n; i++)
-		if (slice_cmp(rows[i].key, last) > 0)
-			last = rows[i].key;
-		else if (slice_cmp(rows[i].key, req.range.from) < 0)
-			req.range.from = rows[i].key;
-	req.range.prefix = slice_of(last.data, 0);
-	while (req.range.prefix.len < MIN(last.len, req.range.from.len) &&
-	       last.data[req.range.prefix.len] ==
-		       req.range.from.data[req.range.prefix.len])
-		req.range.prefix.len++;
-	r = client_ask(db, &req, &reply);
-	if (r == KV_ETIMEOUT || r == KV_EUNREACHABLE)
-		return r;
-	return r == 0 &&
-	       (reply.nitems == 0 || slice_cmp(reply.items->key, last) > 0);
-}
 
 static int refuse(struct slice key, const char *why)
 {
@@ -98,7 +69,9 @@ int numbered_check(kv *db, struct request *req, bool end)
 {
 	struct change *rows = req->changes;
 	size_t kept = 0, step = KEYS_AT_ONCE;
-	int r = req->nchanges > step ? is_vacant(db, rows, req->nchanges) : 0;
+	int r = req->nchanges > step
+			? unchanged_span_is_vacant(db, rows, req->nchanges)
+			: 0;
 	struct slice last = req->nchanges != 0 ? rows[req->nchanges - 1].key
 					       : slice_str("");
 	struct change *first_new = r == 1 ? rows : NULL;

@@ -334,6 +334,12 @@ bool reader_numbers_rows(const struct reader *r)
 	return r->source.numbers_rows;
 }
 
+bool reader_is_document(const struct reader *r)
+{
+	return r->format == INPUT_ENV || r->format == INPUT_OBJECT ||
+	       r->format == INPUT_FOLDER || r->source.is_sheet;
+}
+
 bool reader_is_dump(const struct reader *r)
 {
 	return r->format == INPUT_DUMP;

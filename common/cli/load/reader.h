@@ -35,6 +35,13 @@ struct reader_words {
 	size_t n;
 };
 
+/* Which symbolic links in a folder are followed. */
+enum folder_links : uint8_t {
+	LINKS_INSIDE, /* those that stay in it; any other is an error */
+	LINKS_FOLLOW, /* all but dangling ones and loops, which are skipped */
+	LINKS_SKIP,
+};
+
 struct reader_options {
 	enum input_format format;
 	bool has_format; /* the user has stated it */
@@ -52,6 +59,7 @@ struct reader_options {
 	bool unquoted;	      /* quotes in CSV are ordinary characters */
 	bool flattens;	      /* members of nested objects become keys */
 	const char *folder;   /* the directory for INPUT_FOLDER */
+	enum folder_links links;
 	const char *redis;    /* the address for INPUT_REDIS */
 	unsigned timeout_ms;  /* of that server */
 	uint64_t *redis_keys; /* reader_result() stores their number there */
@@ -90,6 +98,10 @@ struct source *reader_changes(struct reader *r);
 
 /* Whether keys contain @row, after the first reader_next(). */
 bool reader_numbers_rows(const struct reader *r);
+
+/* After that too: whether the input describes a state, as an environment file,
+ * a JSON object, a sheet or a folder does. Other records are assignments. */
+bool reader_is_document(const struct reader *r);
 
 bool reader_is_dump(const struct reader *r);
 /* A dump's token floor, after the first reader_next(). */

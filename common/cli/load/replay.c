@@ -10,7 +10,6 @@
 #include "cli/batch.h"
 #include "cli/database.h"
 #include "cli/load/events.h"
-#include "cli/load/replace.h"
 #include "cli/out.h"
 #include "client/client.h"
 
@@ -288,9 +287,8 @@ static int end_commit(struct replay *p)
 		return p->bytes >= GROUP_BYTES ? write_complete(p) : 0;
 	}
 	if (replace != NULL && !p->options->check_only &&
-	    (r = open_store(p)) == 0 &&
-	    (r = database_check_prefix(p->db, slice_str(replace))) == 0)
-		r = replace_check_store(replace, p->db);
+	    (r = open_store(p)) == 0)
+		r = prefix_check_store(bulk_prefix(p->options), p->db);
 	if (r == 0)
 		r = write_complete(p);
 	return r != 0 ? r : write_pieces(p, replace);
@@ -371,7 +369,9 @@ static int take_change(struct replay *p, struct event *e)
 {
 	const char *scope = p->options->replace;
 	struct change *c = &e->change;
-	int r = scope != NULL ? replace_check_key(scope, c->key) : 0;
+	int r = scope != NULL
+			? prefix_check_key(bulk_prefix(p->options), c->key)
+			: 0;
 
 	if (r != 0)
 		return source_fail(p->source, r, "%s", err_text());

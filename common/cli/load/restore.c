@@ -62,7 +62,7 @@ int restore_check_types(struct restore *r, struct slice key)
 	if (code == KV_EDATA || code == KV_EUSAGE)
 		return err_set(
 			KV_EUSAGE,
-			"the dump has collections, and this store supports "
+			"the data has collections, and this store supports "
 			"only string values: it is a masterless cluster, or "
 			"in Ceph");
 	return code == KV_ECONDITION || code == KV_EDAMAGED ? 0 : code;
@@ -197,6 +197,20 @@ int restore_write(struct restore *r, struct request *req, struct reply *reply)
 	return write_per_tag(r, req, reply);
 }
 
+int restore_delete(struct restore *r, struct request *req, struct reply *reply)
+{
+	struct request half = *req;
+	int code = restore_write(r, req, reply);
+
+	if (code != KV_EFULL || req->nchanges == 1)
+		return code;
+	half.nchanges /= 2;
+	code = restore_delete(r, &half, reply);
+	half.changes += half.nchanges;
+	half.nchanges = req->nchanges - half.nchanges;
+	return code != 0 ? code : restore_delete(r, &half, reply);
+}
+
 /* Fails if the store cannot append. No key has version 0, so it writes nothing.
  */
 static int check_append(struct restore *r, const struct change *whole)
@@ -277,7 +291,7 @@ static int store_records(struct restore *r, struct request *req,
 	struct request half = *req;
 	int code = restore_write(r, req, reply);
 
-	if (code != KV_ETOOBIG || req->has_range)
+	if (code != KV_ETOOBIG || r->never_divides)
 		return code;
 	if (req->nchanges == 1)
 		return c->part || c->vector.len != 0 || c->value.len < PIECE_MIN
@@ -397,17 +411,18 @@ static int write_chunk(void *arg, struct request *req, struct reply *reply)
 {
 	const struct join *j = arg;
 
-	return restore_write(j->restore, req, reply);
+	return restore_delete(j->restore, req, reply);
 }
 
-int restore_delete_others(struct restore *r, struct slice prefix,
+int restore_delete_others(struct restore *r, const struct key_range *range,
 			  const struct batch *piece, bool last)
 {
 	struct join join = {
 		.restore = r, .piece = piece, .done = buf_slice(&r->done)};
 	struct delete_options o = {
-		.prefix = prefix,
-		.from = join.done,
+		.prefix = range->prefix,
+		.from = join.done.len != 0 ? join.done : range->from,
+		.to = range->to,
 		.keeps = is_dumped,
 		.write = write_chunk,
 		.arg = &join,

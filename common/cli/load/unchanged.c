@@ -9,64 +9,166 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "cli/batch.h"
+#include "cli/load/compare.h"
+#include "cli/load/verdict.h"
 #include "client/client.h"
+#include "types/part.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
 
 #define KEYS_AT_ONCE 256U
 
+/* A function has found that the whole request must be written. */
+enum { WRITES_ALL = 1 };
+
 struct reduction {
 	kv *db;
 	const struct request *whole;
-	bool has_conditions;
-	struct buf changes;
-	size_t unchanged;
+	/* Its changes by key, without those that a later one overrides. */
+	const struct change **sorted;
+	size_t n;
+	struct buf changes, checks;
 	struct batch deletions;
 };
 
-static bool is_unchanged(const struct change *c, const struct item *old)
+static int is_vacant(kv *db, struct range range, struct slice last)
 {
-	return old->found && !old->damaged && !old->part &&
-	       old->vector.len == 0 && old->expires_ms == 0 &&
-	       c->expires_ms == 0 && slice_eq(old->value, c->value);
+	struct request req = {.op = OP_SCAN, .has_range = true, .range = range};
+	struct reply reply;
+	int r;
+
+	req.range.limit = 1;
+	req.range.keys_only = true;
+	r = client_ask(db, &req, &reply);
+	if (r == KV_ETIMEOUT || r == KV_EUNREACHABLE)
+		return r;
+	if (r != 0 || reply.nitems == 0)
+		return r == 0 && reply.cursor.len == 0;
+	return last.len != 0 && slice_cmp(reply.items->key, last) > 0;
 }
 
-static int compare_all(struct reduction *x)
+int unchanged_prefix_is_vacant(kv *db, struct slice prefix)
 {
-	const struct change *c = x->whole->changes,
-			    *end = c + x->whole->nchanges;
-	struct slice keys[KEYS_AT_ONCE];
-	struct request req = {.op = OP_MGET,
-			      .keys = keys,
-			      .nkeys = KEYS_AT_ONCE,
-			      .keys_expected = x->whole->nchanges};
-	struct reply reply;
+	return is_vacant(db, (struct range){.prefix = prefix}, slice_str(""));
+}
 
-	while (c != end) {
-		int r;
+int unchanged_span_is_vacant(kv *db, const struct change *changes, size_t n)
+{
+	struct slice first = changes->key, last = changes->key;
+	size_t shared = 0;
 
-		req.nkeys = MIN(req.nkeys, (size_t)(end - c));
-		for (size_t i = 0; i < req.nkeys; i++)
-			keys[i] = c[i].key;
-		r = client_get_some(x->db, &req, &reply);
-		if (r != 0)
-			return r;
-		for (size_t i = 0; i < req.nkeys; i++, c++) {
-			const struct change check = {
-				.key = c->key,
-				.kind = CHANGE_NOTHING,
-				.condition = KV_IF_VERSION,
-				.if_version = reply.items[i].version};
-			bool stays = is_unchanged(c, &reply.items[i]);
+	for (size_t i = 1; i < n; i++)
+		if (slice_cmp(changes[i].key, last) > 0)
+			last = changes[i].key;
+		else if (slice_cmp(changes[i].key, first) < 0)
+			first = changes[i].key;
+	while (shared < MIN(last.len, first.len) &&
+	       last.data[shared] == first.data[shared])
+		shared++;
+	return is_vacant(db,
+			 (struct range){.prefix = slice_of(last.data, shared),
+					.from = first},
+			 last);
+}
 
-			x->unchanged += stays;
-			if (!stays || x->has_conditions)
-				buf_append(&x->changes, stays ? &check : c,
-					   sizeof(*c));
-		}
+static int by_key_then_place(const void *a, const void *b)
+{
+	const struct change *x = *(const struct change *const *)a;
+	const struct change *y = *(const struct change *const *)b;
+	int order = slice_cmp(x->key, y->key);
+
+	return order != 0 ? order : (x > y) - (x < y);
+}
+
+static int sort_changes(struct reduction *x)
+{
+	const struct request *req = x->whole;
+	size_t first = 0; /* of the last key that was kept */
+
+	x->sorted = (const struct change **)calloc(req->nchanges,
+						   sizeof(*x->sorted));
+	if (x->sorted == nullptr)
+		return err_no_memory("the changed records");
+	for (size_t i = 0; i < req->nchanges; i++)
+		x->sorted[i] = &req->changes[i];
+	qsort((void *)x->sorted, req->nchanges, sizeof(*x->sorted),
+	      by_key_then_place);
+	for (size_t i = 0; i < req->nchanges; i++) {
+		const struct change *c = x->sorted[i];
+
+		if (x->n == 0 || !slice_eq(x->sorted[first]->key, c->key))
+			first = x->n;
+		else if (!change_is_continued(c))
+			x->n = first;
+		x->sorted[x->n++] = c;
 	}
 	return 0;
+}
+
+/* How many of the sorted changes have the key of the one at `first`. */
+static size_t count_parts(const struct reduction *x, size_t first)
+{
+	size_t n = 1;
+
+	while (first + n < x->n && change_is_continued(x->sorted[first + n]) &&
+	       slice_eq(x->sorted[first + n]->key, x->sorted[first]->key))
+		n++;
+	return n;
+}
+
+/* 1, 0 or an error. It may use the connection, unless item_is_last(old). */
+static int is_unchanged(struct reduction *x, size_t first, size_t n,
+			const struct item *old)
+{
+	const struct change *c = x->sorted[first];
+
+	if (c->kind != CHANGE_SET || c->expires_ms != 0 ||
+	    change_is_continued(c))
+		return 0;
+	if (c->part && old->found && old->part && !old->damaged)
+		return collection_is_stored(x->db, x->sorted + first, n, old);
+	return n == 1 && record_is_stored(c, old);
+}
+
+/* Compares some keys from *at on, and advances that. */
+static int compare_some(struct reduction *x, size_t *at)
+{
+	struct slice keys[KEYS_AT_ONCE];
+	struct request req = {
+		.op = OP_MGET, .keys = keys, .keys_expected = x->n};
+	struct reply reply;
+	bool is_valid = true; /* the reply */
+	int r;
+
+	for (size_t i = *at; i < x->n && req.nkeys < KEYS_AT_ONCE;
+	     i += count_parts(x, i))
+		keys[req.nkeys++] = x->sorted[i]->key;
+	r = client_get_some(x->db, &req, &reply);
+	for (size_t i = 0; r >= 0 && is_valid && i < req.nkeys; i++) {
+		const struct change check = {.key = keys[i],
+					     .kind = CHANGE_NOTHING,
+					     .condition = KV_IF_VERSION,
+					     .if_version =
+						     reply.items[i].version};
+		size_t n = count_parts(x, *at);
+
+		is_valid = item_is_last(&reply.items[i]);
+		r = is_unchanged(x, *at, n, &reply.items[i]);
+		if (r == 1)
+			buf_append(&x->checks, &check, sizeof(check));
+		for (size_t k = 0; r == 0 && k < n; k++)
+			buf_append(&x->changes, x->sorted[*at + k],
+				   sizeof(check));
+		*at += n;
+	}
+	return MIN(r, 0);
+}
+
+static int by_key(const void *key, const void *change)
+{
+	return slice_cmp(*(const struct slice *)key,
+			 (*(const struct change *const *)change)->key);
 }
 
 static int delete_if_other(void *arg, const struct item *item)
@@ -74,52 +176,84 @@ static int delete_if_other(void *arg, const struct item *item)
 	struct reduction *x = arg;
 	const struct change c = {.key = item->key, .kind = CHANGE_DELETE};
 
-	return bsearch(&c, x->whole->changes, x->whole->nchanges, sizeof(c),
-		       change_by_key) != NULL
+	return bsearch(&item->key, (const void *)x->sorted, x->n,
+		       sizeof(*x->sorted), by_key) != nullptr
 		       ? 0
 		       : batch_add(&x->deletions, &c);
 }
 
-/* KV_ECONDITION: the whole write is needed. */
-static int write_reduced(struct reduction *x)
+/* Finds the changes, the checks and the deletions. */
+static int reduce(struct reduction *x)
 {
-	const struct range others = {.prefix = x->whole->range.prefix,
+	const struct request *req = x->whole;
+	const struct range others = {.prefix = req->range.prefix,
 				     .whole = true};
-	struct request req = *x->whole;
-	struct reply reply;
-	int r = compare_all(x);
+	bool may_stay = false;
+	int r = 0;
 
-	if (r == 0 && x->unchanged != 0 && req.has_range)
+	for (size_t i = 0; i < req->nchanges; i++) {
+		if (req->changes[i].condition != KV_ALWAYS)
+			return WRITES_ALL;
+		may_stay |= req->changes[i].expires_ms == 0;
+	}
+	if (may_stay && req->nchanges > KEYS_AT_ONCE)
+		r = unchanged_span_is_vacant(x->db, req->changes,
+					     req->nchanges);
+	if (r != 0 || !may_stay)
+		return r < 0 ? r : WRITES_ALL;
+	r = sort_changes(x);
+	for (size_t at = 0; r == 0 && at < x->n;)
+		r = compare_some(x, &at);
+	if (r == 0 && x->checks.len != 0 && req->has_range)
 		r = client_scan_keys(x->db, &others, delete_if_other, x);
 	/* The user may have no right to read, or an old value be too long. */
-	if (r == KV_EPERM || r == KV_ETOOBIG || (r == 0 && x->unchanged == 0))
-		return KV_ECONDITION;
-	if (r != 0 || (x->unchanged == req.nchanges && x->deletions.count == 0))
-		return r;
-	buf_append(&x->changes, x->deletions.changes,
-		   x->deletions.count * sizeof(*req.changes));
-	if (buf_failed(&x->changes))
-		return err_no_memory("the changed files");
-	req.has_range = false;
-	req.range = (struct range){0};
-	req.changes = (struct change *)(void *)x->changes.data;
-	req.nchanges = x->changes.len / sizeof(*req.changes);
-	return client_ask(x->db, &req, &reply);
+	return r == KV_EPERM || r == KV_ETOOBIG ||
+			       (r == 0 && x->checks.len == 0)
+		       ? WRITES_ALL
+		       : r;
 }
 
-int unchanged_write(kv *db, const struct request *req, bool is_atomic)
+static int write_reduced(struct reduction *x, struct unchanged_options o,
+			 struct reply *reply)
+{
+	struct request req = *x->whole;
+	bool has_conditions = false;
+	int r = 0;
+
+	buf_append(&x->changes, x->deletions.changes,
+		   x->deletions.count * sizeof(*req.changes));
+	if (x->changes.len == 0 && !o.is_fenced)
+		return 0;
+	if (o.is_atomic && !client_is_embedded(x->db))
+		r = client_has_queues(x->db, &has_conditions);
+	if (has_conditions)
+		buf_append_slice(&x->changes, buf_slice(&x->checks));
+	if (r != 0 || x->changes.len == 0)
+		return r != 0 ? r : WRITES_ALL;
+	if (buf_failed(&x->changes))
+		return err_no_memory("the changed records");
+	req.has_range = false;
+	req.range = (struct range){};
+	req.changes = (struct change *)(void *)x->changes.data;
+	req.nchanges = x->changes.len / sizeof(*req.changes);
+	r = client_ask(x->db, &req, reply);
+	/* A range is deleted without naming its keys, however many they are. */
+	return r == KV_ECONDITION || r == KV_ETOOBIG ? WRITES_ALL : r;
+}
+
+int unchanged_write(kv *db, const struct request *req,
+		    struct unchanged_options options, struct reply *reply)
 {
 	struct reduction x = {.db = db, .whole = req};
-	struct reply reply;
-	int r = is_atomic && !client_is_embedded(db)
-			? client_has_queues(db, &x.has_conditions)
-			: 0;
+	int r = reduce(&x);
 
-	qsort(req->changes, req->nchanges, sizeof(*req->changes),
-	      change_by_key);
+	if (r == 0 && (buf_failed(&x.changes) || buf_failed(&x.checks)))
+		r = err_no_memory("the changed records");
 	if (r == 0)
-		r = write_reduced(&x);
+		r = write_reduced(&x, options, reply);
+	free((void *)x.sorted);
 	buf_release(&x.changes);
+	buf_release(&x.checks);
 	batch_release(&x.deletions);
-	return r == KV_ECONDITION ? client_ask(db, req, &reply) : r;
+	return r == WRITES_ALL ? client_ask(db, req, reply) : r;
 }

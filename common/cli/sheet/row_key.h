@@ -5,9 +5,9 @@
 #define SHEET_ROW_KEY_H
 
 #include "base/buf.h"
+#include "txn/name.h"
 
 #define ROW_KEY_NUMBER "@row"
-#define ROW_KEY_DIGITS 10u
 
 /* Takes the first name off a list with commas. After the last, list->data is
  * NULL. */

@@ -35,6 +35,7 @@ check_own() {
 	fill
 	spoil
 	undo=$(kv-backup --restore archive)
+	assert_equal "$undo $(latest)" "undo:1 $first"
 	contents | cmp - good
 	assert_equal "$(kv-search oak)" a:ttl
 	kv-backup --dump archive | kv-set -d copy --bulk --format dump
@@ -45,7 +46,7 @@ check_own() {
 	kv-backup --restore --at "$first" -p a: archive
 	contents | cmp - <(grep '"a:' good; grep '"b:' bad)
 	kv-backup archive
-	assert_equal "$(kv-backup --list archive | cut -f 1)" range
+	assert_equal "$(kv-backup --list archive | cut -f 1 | xargs)" 'undo:1 undo:2 undo:3 range'
 	kv-backup --verify archive
 }
 
@@ -115,6 +116,7 @@ check_heir() {
 	run -65 kv-backup --restore -d other archive
 	assert_output --partial --force
 	assert_equal "$(dump -d other)" $'mine\t1'
+	run -65 kv-backup --restore -d other -p b: archive
 	kv-backup --restore -d other -f -p b: archive
 	assert_equal "$(kv-get -d other -k -p '')" $'b:vector\nmine'
 	kv-backup --restore -d other -f archive
@@ -146,133 +148,233 @@ check_heir() {
 	[ ! -e absent ]
 }
 
-@test "a restore's own backups do not become the next one's default" {
+@test "a restore adds nothing to the history, and the next backup records it" {
 	fill
 	spoil
-	run -65 kv-backup --restore --at 999 archive
-	TMPDIR=absent run -74 kv-backup --restore archive
+	run -65 kv-backup --restore --at 999 -d s archive
+	assert_output --partial 'back up again: kv-backup -d s archive'
 	run -1 kv-backup --restore -p typo: archive
-	kv-backup --restore -p a archive
-	kv-backup --restore -p b: archive
+	assert_output --partial 'neither the store nor that state'
+	assert_equal "$(ls archive)" $'000000000001.base\nlock'
+	TMPDIR=absent kv-backup --restore -p a: archive
+	kv-backup --restore --at now -p b: archive
 	contents | cmp - good
-	kv-set c 1
+	assert_equal "$(latest)" "$first"
 	kv-backup archive
-	kv-del c
-	kv-backup --restore archive
-	assert_equal "$(kv-get c)" 1
-	kv-backup --restore --at "$first" archive
-	kv-backup archive
-	spoil
-	kv-backup --restore archive
-	contents | cmp - good
+	assert_equal "$(kv-backup --log a:new archive | cut -f 3 | xargs)" 'set del'
 }
 
-@test "nor that of a dump, or of a restore into a new store" {
+@test "only the keys that differ are written, in one commit" {
+	kv-queue add --delay 1h q: later
+	job=$(kv-get -k -p q:)
+	kv-set same 1
+	fill
+	kv-set --touch a:ttl
+	kv-set b:vector v
+	kv-set a:hash '{"a":"1"}'
+	kv-set a:new 1
+	kv-watch --once --state seen >/dev/null
+	run -1 kv-backup --restore --dry-run archive
+	assert_output $'change\ta:hash\ndelete\ta:new\nchange\ta:ttl\nchange\tb:vector'
+	kv-backup --restore archive
+	kv-watch --once --state seen | grep -v $'\tat' >events
+	assert_equal "$(cut -f 3 events | sort | xargs)" 'a:hash a:new a:ttl b:vector'
+	assert_equal "$(cut -f 1 events | tr -d + | uniq | wc -l)" 1
+	run -0 kv-backup --restore --dry-run archive
+
+	kv-set "$job" later
+	run -1 kv-backup --restore --dry-run archive
+	assert_output "change	$job"
+	kv-backup --restore archive
+	assert_equal "$(kv-queue list --json q: | jq -r .state)" delayed
+}
+
+@test "a dry run creates no store, and a restore without a difference raises the floor" {
+	fill
+	run -1 kv-backup --restore --dry-run -d new archive
+	assert_line $'add\ta:ttl'
+	[ ! -e new ]
+	kv-backup --restore archive
+	(($(kv-set --unique j: v | sed 's/^j:0*//') > 1000000000000))
+}
+
+@test "a damaged value is restored, with --force since the undo lacks it" {
+	kv-set a:key precious
+	fill
+	flip_text s precious
+	run -65 kv-backup --restore --key a:key archive
+	assert_output --partial --force
+	kv-backup --restore --force --key a:key archive
+	assert_equal "$(kv-get a:key)" precious
+}
+
+@test "--key takes one key, in any database" {
+	printf '%s\told\n' k k1 k:x | kv-set --bulk
+	kv-set --db 2 k old
+	kv-backup archive
+	printf '%s\tnew\n' k k1 k:x added | kv-set --bulk
+	kv-set --db 2 k new
+	kv-backup --restore --key k archive
+	kv-backup --restore --key added archive
+	assert_equal "$(kv-get --db 0 -p k | xargs) $(kv-get --db 2 k)" 'k old k1 new k:x new new'
+	run -1 kv-get added
+	kv-backup --restore --db 2 --key k archive
+	assert_equal "$(kv-get --db 2 k)" old
+	run -1 kv-backup --restore --key absent archive
+	run -2 kv-backup --restore --key k -p k archive
+}
+
+@test "an undo covers no more than it has saved" {
 	fill
 	spoil
-	run -65 kv-backup --restore --at 2001-01-01 archive
-	kv-backup --restore -d new archive
-	contents -d new | cmp - good
-	kv-backup --dump archive | kv-set -d copy --bulk --format dump
-	contents -d copy | cmp - good
+	undo=$(kv-backup --restore -p a: archive)
+	kv-set b:other 1
+	kv-backup --dump --at "$undo" archive >saved
+	run -2 kv-set --bulk --replace '' --force saved
+	run -65 kv-backup --restore --at "$undo" -p b: archive
+	assert_output --partial "undo:1 has only the prefix 'a:'"
+	run -65 kv-backup --restore --at undo:9 archive
+	kv-backup --restore --at "$undo" --key a:new archive
+	assert_equal "$(kv-get -k -p '' | xargs)" 'a:hash a:new a:ttl b:other b:vector'
+	kv-backup --restore --at "$undo" archive
+	assert_equal "$(kv-get -k -p '' | xargs)" 'a:new a:ttl b:other b:vector'
+	run -0 kv-backup --list archive
+	assert_line --regexp "^undo:2	[-0-9T:]+Z	.*	$(realpath s)	key	a:new$"
+	kv-backup --list --json archive | jq -en 'input | .at == "undo:1" and .prefix == "a:"'
 }
 
-@test "pruning after a restore keeps the last ordinary backup" {
+@test "--keep prunes undo files, whose numbers are not used again" {
 	fill
-	kv-set c 1
-	kv-backup archive
-	contents >expected
-	spoil
-	kv-backup --restore archive
-	kv-backup --prune --keep 0s archive
-	run -65 kv-backup --dump --at "$first" archive
-	kv-backup --verify archive
-	kv-backup --restore -d new archive
-	contents -d new | cmp - expected
-	kv-backup --keep 0s archive
-	assert_equal "$(find archive -name '*.base' -o -name '*.changes' | wc -l)" 1
-}
-
-is_past() { [ "$(date +%s)" -gt "$1" ]; }
-
-@test "a writer's refused restore leaves no gap in a cluster's archive" {
-	local user at
-
-	umask 077
-	for user in 'root admin rw:' 'writer rw:'; do
-		head -c 32 /dev/urandom | base64 >"${user%% *}.token"
-		echo "${user%% *} $(kv-serve --hash-token <"${user%% *}.token") ${user#* }"
-	done >users
-	unset KV_DIR
-	plan_cluster 1
-	start_node n1 --users users
-	export KV_ADDR=127.0.0.1:${ports[n1]} KV_TOKEN_FILE=root.token
-	eventually kv-set a night
-	kv-backup archive
-	kv-set a good
-	kv-backup other
-	at=$(kv-backup --list other | cut -f 5)
-	kv-set a bad
-	KV_TOKEN_FILE=writer.token run -65 kv-backup --restore --at "$at" archive
-	assert_output --partial 'must be taken by an admin'
-	kv-backup --restore --at "$at" archive
-	assert_equal "$(kv-get a)" good
-	kv-set a later
-	KV_TOKEN_FILE=writer.token kv-backup --restore --at "$at" archive
-	assert_equal "$(kv-get a)" good
-}
-
-@test "pruning keeps it also if the restore took a base" {
-	fill
-	cp -a s earlier
-	kv-set c 1
-	kv-backup archive
-	contents >expected
-	rm -r s
-	mv earlier s
-	kv-backup --restore archive
-	# That base must be older than the cutoff, which counts in seconds.
-	eventually is_past "$(($(date +%s) + 1))"
-	kv-backup --prune --keep 0s archive
-	kv-backup --restore -d new archive
-	contents -d new | cmp - expected
+	for _ in 1 2; do kv-backup --restore archive; done
+	kv-backup --keep 1h archive
+	kv-backup --dump --at undo:1 archive
+	for n in 3 4; do
+		kv-backup --keep 0s archive
+		run -65 kv-backup --dump --at "undo:$((n - 1))" archive
+		assert_equal "$(kv-backup --restore archive)" "undo:$n"
+	done
+	assert_equal "$(find archive -name '*.undo*' | wc -l)" 2
+	flip archive/000000000004.undo 20
+	run -65 kv-backup --verify archive
+	assert_output --partial 4.undo
+	kv-backup --keep 1h archive
 }
 
 default_has() { kv-backup --dump archive | grep "$1"; }
 
-check_follow() {
-	run -69 kv-backup --follow -d absent archive
-	kv-backup --restore -d new archive
-	contents -d new | cmp - good
-	kv-set later 1
+@test "a key is restored while a continuous backup runs" {
+	on_server
+	fill
 	kv-backup --follow --interval 0.1 archive 3>&- &
-	backup=$!
-	servers+=("$backup")
-	eventually default_has later
-	# An orderly exit would remove the lapsed note.
-	kill -KILL "$backup"
-	reap "$backup" || true
-	run -69 kv-backup --follow -d absent archive
-	default_has later
+	servers+=("$!")
+	spoil
+	eventually default_has changed
+	kv-backup --restore --at "$first" --key b:vector archive
+	eventually default_has '"b:vector","value":"v"'
 }
 
-@test "--follow changes the default state only when it has added a file" {
-	on_server
-	fill
-	spoil
+# large MARK - 20 MB, more than one write of a restore.
+large() {
+	awk -v mark="$1" 'BEGIN { for (i = 0; i < 400; i++) printf "big:%03d\t%s%050000d\n", i, mark, i }' |
+		kv-set --bulk "${@:2}"
+}
+
+is_past() { [ "$(date +%s)" -gt "$1" ]; }
+
+@test "several writes into the archive's own store need an --at that stays the same" {
+	large old
+	kv-backup archive
+	eventually is_past "$(($(date +%s) + 1))"
+	kv-backup archive
+	kv-get --dump >good
+	read -r _ early late _ position _ < <(kv-backup --list archive)
+	kv-del -p big:
+	for at in now '1 second ago' "$late"; do
+		[ "$at" != '1 second ago' ] || at="$(($(date +%s) - $(date -d "$early" +%s))) seconds ago"
+		run -2 kv-backup --restore --at "$at" -d s -p big: archive
+		assert_line --partial ": kv-backup --restore --at $position -p big: -d s archive"
+	done
+	run ! compgen -G 'archive/*.undo'
+	kv-backup --restore --at "$early" archive
+	kv-backup --restore -d new archive
+	cmp <(kv-get -p '') <(kv-get -d new -p '')
+	kv-set big:007 wrong
 	kv-backup --restore archive
-	check_follow
+	assert_equal "$(kv-get big:007 | head -c 3)" old
 }
 
-@test "so it does after a restore that was killed during its backup" {
-	strace -o /dev/null true || skip 'strace may not trace here'
-	on_server
+@test "a write that the server refuses becomes several" {
+	kv-set -d s a "$(printf %090000d 1)"
+	kv-set -d s b "$(printf %090000d 2)"
+	kv-backup archive
+	kv-del a b
+	on_server --max-line 65536
+	run -2 kv-backup --restore archive
+	assert_output --partial 'refuses a write of that size'
+	kv-backup --restore --at "$(latest)" archive
+	assert_equal "$(kv-get -v a b | wc -c)" 180002
+}
+
+@test "a store with only the beginning of the state needs no --force" {
 	fill
-	spoil
-	run -137 strace -o /dev/null -e 'inject=/^rename:signal=KILL:when=3' \
-		kv-backup --restore archive
-	[ -e archive/000000000002.changes ]
-	check_follow
+	seq 3500 | jq -cs '{key: "list", type: "list", value: map(tostring)}' | kv-set --bulk --json
+	kv-backup archive
+	kv-backup --restore -d new -p a: archive
+	kv-backup --restore -d new -p b: archive
+	for n in 1999 2000; do
+		seq $n | jq -cs '{key: "list", type: "list", value: map(tostring)}' |
+			kv-set -d new --bulk --json
+		run "-$((n == 2000 ? 0 : 65))" kv-backup --restore -d new archive
+	done
+	contents -d new | cmp - <(contents)
+	kv-backup -d new archive
+}
+
+on_small_disk() {
+	mkdir disk
+	mount -t tmpfs -o size=32M none disk 2>/dev/null || skip 'cannot mount a disk here'
+	export KV_DIR=disk/s
+}
+
+clean_up() { ! mountpoint -q disk || umount --lazy disk; }
+
+# rows PREFIX COUNT WIDTH
+rows() { awk -v p="$1" -v n="$2" -v w="$3" 'BEGIN { for (i = 0; i < n; i++) printf "%s%08d\t%0" w "d\n", p, i, i }'; }
+
+@test "a restore frees a disk that new keys have filled" {
+	on_small_disk
+	rows good: 5000 200 | kv-set --bulk
+	kv-backup archive
+	kv-del -p good:00000
+	run ! kv-set --bulk --chunk 1000 < <(rows log: 1000000 200)
+	kv-backup --restore --at "$(latest)" archive
+	kv-get -p '' | cmp - <(rows good: 5000 200)
+}
+
+@test "a restore frees a disk that larger values have filled" {
+	on_small_disk
+	rows good: 20000 20 | kv-set --bulk
+	kv-backup archive
+	run ! kv-set --bulk --chunk 10 < <(rows good: 20000 4000)
+	kv-backup --restore --at "$(latest)" archive
+	kv-get -p '' | cmp - <(rows good: 20000 20)
+}
+
+@test "a local time that occurs twice needs --choice" {
+	need_faketime
+	export TZ=CET-1CEST,M3.5.0,M10.5.0/3
+	for hour in 00 01 02; do
+		TZ=UTC with_clock "@2026-10-25 $hour:10:00" kv-set colour "$hour"
+		TZ=UTC with_clock "@2026-10-25 $hour:20:00" kv-backup archive
+	done
+	run -2 kv-backup --restore --at '2026-10-25 02:30' archive
+	assert_output --partial '--choice 1 for 2026-10-25T00:30:00Z, --choice 2 for 2026-10-25T01:30:00Z'
+	for choice in 1 2; do
+		kv-backup --restore --at '2026-10-25 02:30' --choice $choice archive
+		assert_equal "$(kv-get colour)" "0$((choice - 1))"
+	done
+	kv-backup --restore --at '2026-10-25 03:15' archive
+	assert_equal "$(kv-get colour)" 02
 }
 
 @test "--at takes the cursor of a watcher that has a key with a TTL" {
@@ -312,7 +414,10 @@ check_follow() {
 	kv-set -d copy test 1
 	kv-backup --restore -d copy archive
 	spoil
-	kv-backup --restore archive
+	kv-backup archive
+	run -1 kv-backup --log test archive
+	assert_equal "$(kv-backup --list archive | tail -n 1 | cut -f 1,4)" "range	$first"
+	kv-backup --restore --at "$((first + 1))" archive
 	contents | cmp - expected
 }
 
@@ -406,77 +511,22 @@ is_tidied() { [ "$(du -sk "$store" | cut -f 1)" -lt 3000 ]; }
 	done
 }
 
-# It is killed when it prints the position, after the backup.
-interrupt_restore() {
-	run -141 python3 -c 'import os, signal, sys
-r, w = os.pipe()
-os.close(r)
-os.dup2(w, 1)
-signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-os.execvp("kv-backup", ["kv-backup", "--restore", *sys.argv[1:], "archive"])' "$@"
+check_model() {
+	for seed in $(seq "${KV_MODEL_SEEDS:-$1}"); do
+		"$tests/restore_model" --seed "$seed" --steps 50 3>&-
+		kv-del --force -p '' || [ $? = 1 ]
+		rm -r archive
+	done
 }
 
-@test "after an interrupted restore and a backup, the user chooses the state" {
-	fill
-	spoil
-	interrupt_restore
-	kv-backup archive
-	run -65 kv-backup --restore archive
-	assert_output --partial '--at file:1'
-	kv-del a:ttl
-	kv-backup --restore --at now archive
-	contents | cmp - bad
-	kv-backup --restore --at file:1 archive
-	contents | cmp - good
+@test "random restores follow the model in a directory" { check_model 2; }
+
+@test "random restores follow the model on a server" {
+	on_server
+	check_model 1
 }
 
-@test "a repeated --at is refused only if a backup has changed its meaning" {
-	fill
-	position=$(kv-watch --once | tail -n 1 | cut -f 1)
-	spoil
-	interrupt_restore --at now
-	kv-set later 1
-	kv-backup archive
-	run -65 kv-backup --restore --at now archive
-	assert_output --regexp 'complete it with --at file:[0-9]+, or name another'
-	interrupt_restore --at "$position"
-	kv-set later 2
-	kv-backup archive
-	kv-backup --restore --at "$position" archive
-	contents | cmp - good
-}
-
-@test "a repeated restore of a position that was pruned suggests no other state" {
-	fill
-	spoil
-	interrupt_restore --at "$first"
-	kv-set later 1
-	kv-backup --base archive
-	rm archive/00000000000[12].*
-	run -65 kv-backup --restore --at "$first" archive
-	assert_output --partial "cannot restore position $first"
-}
-
-@test "a whole restore ends an interrupted one of a prefix" {
-	fill
-	spoil
-	interrupt_restore -p a:
-	kv-backup --restore archive
-	kv-set a:later 1
-	kv-backup archive
-	kv-del a:later
-	kv-backup --restore -p a: archive
-	assert_equal "$(kv-get a:later)" 1
-}
-
-@test "an interrupted restore is completed, with the state that it chose" {
-	fill
-	spoil
-	interrupt_restore
-	contents | cmp - bad
-	kv-del a:ttl
-	undo=$(kv-backup --restore archive)
-	contents | cmp - good
-	kv-backup --restore --at "$undo" archive
-	contents | cmp - bad
+@test "random restores follow the model in a Raft cluster" {
+	on_raft
+	check_model 1
 }

@@ -107,7 +107,7 @@ check_prefix() {
 	done
 	run -2 kv-mv -p '' b
 	run ! kv-mv a ''
-	run -65 kv-mv -p a "$(printf '%65536s' x)"
+	run -65 kv-mv -p a --any-suffix "$(printf '%65536s' x)"
 	run -69 kv-mv -d absent a b
 	assert_equal "$(dump)" $'a\t1\nab\t2'
 }

@@ -462,6 +462,12 @@ retries_jobs() {
 	assert_equal "$(kv-get -d interrupted state)" bad
 	kv-backup -d interrupted --restore interrupted.archive
 	assert_equal "$(kv-get -d interrupted state)" good
+	kv-backup --prune --keep 0s interrupted.archive
+	kv-backup --dump interrupted.archive | grep '"value":"good"'
+	kv-set -d interrupted state later
+	kv-backup -d interrupted interrupted.archive
+	kv-backup --dump interrupted.archive | grep '"value":"later"'
+	run ! compgen -G 'interrupted.archive/restore.*'
 
 	kv-set -d heir state later
 	kv-backup -d heir heir.archive

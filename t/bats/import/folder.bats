@@ -16,8 +16,6 @@ make_site() {
 	printf 'a\0\xff\\n' >site/a/b/$'odd\tname'
 	head -c 300000 /dev/urandom >site/.hidden
 	: >site/a/nothing
-	ln -s index.csv site/link
-	ln -s .. site/a/loop
 	mkfifo site/fifo
 }
 
@@ -79,6 +77,40 @@ check_folder() {
 	kv-set --bulk --json <<<'{"key":"hash","type":"hash","value":{"a":"1"}}'
 	kv-set --bulk d
 	assert_equal "$(contents | jq -c '[.value, .ttl]' | uniq)" '["x\n",false]'
+}
+
+# bats test_tags=quick
+@test "links are followed inside the folder, as in a mounted ConfigMap" {
+	mkdir -p conf/..rev1/tls conf/plain
+	echo db >conf/..rev1/host
+	echo pem >conf/..rev1/tls/key
+	echo kept >conf/plain/..dots
+	ln -s ..rev1 conf/..data
+	ln -s ..data/host ..data/tls conf
+	ln -s "$PWD/conf/host" conf/plain/absolute
+	ln -s conf entrance
+	kv-set --bulk entrance
+	assert_equal "$(kv-get -p '' | sed 's/\\n//' | xargs)" 'host db plain/..dots kept plain/absolute db tls/key pem'
+}
+
+@test "an outside or dangling link, or a loop, needs --links" {
+	mkdir -p d/sub d2
+	echo x | tee d/file d2/outside
+	ln -s file d/inside
+	kv-set old 1
+	for target in ../../d2/outside absent link ..; do
+		ln -sfn "$target" d/sub/link
+		run -65 kv-set --bulk --replace '' --force d
+		assert_output --regexp "'d/sub/link' (leads|is a loop).*--links skip"
+		kv-get old
+		kv-set --bulk -p s: --replace s: --links skip d
+		kv-set --bulk -p f: --replace f: --links follow d
+		assert_equal "$(kv-get -k -p s:)" s:file
+		[[ $target == *outside ]] && extra=' f:sub/link' || extra=
+		assert_equal "$(kv-get -k -p f: | xargs)" "f:file f:inside$extra"
+	done
+	run -2 kv-set --bulk --links skip d/file
+	run -2 kv-set --bulk --links yes d
 }
 
 @test "the store is never loaded into itself" {

@@ -80,44 +80,32 @@ start_guarded() {
 	run -1 kv-get 'drop:x '
 }
 
-@test "a failed restore into a store of unknown ID neither permits nor misleads the next" {
+@test "a store of unknown ID may be the archive's own, so several writes need --at" {
 	add_user writer rw:
 	head -c 20000000 /dev/urandom | kv-set -d other large -
 	kv-backup -d other archive
-	start_server --users users --max-memory 16M
-	run ! as writer kv-backup --restore archive
-	compgen -G 'archive/restore.*'
-	stop_server
-
-	# shellcheck disable=SC2034 # for start_server
-	store=second
 	start_server --users users
-	kv-set precious 1
-	run -77 as writer kv-backup --restore archive
-	assert_equal "$(kv-get -k)" precious
-	kv-del -d other large
-	kv-backup -d other archive
-	run -65 as writer kv-backup --restore --force archive
-	assert_output --partial '--at file:1'
-	as writer kv-backup --restore --force --at file:1 archive
+	run -2 as writer kv-backup --restore archive
+	assert_output --partial 'kv-backup --restore --at 1 archive'
+	as writer kv-backup --restore --at 1 archive
 	assert_equal "$(kv-get -k)" large
 	run ! compgen -G 'archive/restore.*'
 }
 
-@test "a writer repeats a failed restore to a given time, also after a backup" {
-	add_user writer rw:
-	head -c 20000000 /dev/urandom | kv-set -d other large -
-	kv-backup -d other archive
-	time=$(kv-backup --list archive | grep -o '[0-9-]*T[0-9:]*Z' | tail -n 1)
-	start_server --users users --max-memory 16M
-	run ! as writer kv-backup --restore --at "$time" archive
-	compgen -G 'archive/restore.*'
-	stop_server
-	kv-set -d other later 1
+@test "a user who cannot read replaces a prefix from a dump or an archive" {
+	add_user drop w:
+	kv-set -d other p:a 1
+	kv-get -d other --dump >dump
 	kv-backup -d other archive
 	start_server --users users
-	as writer kv-backup --restore --force --at "$time" archive
-	kv-get large >/dev/null
+	kv-set p:old 1
+	as drop kv-set --bulk --replace p: dump
+	assert_equal "$(kv-get -k)" p:a
+	kv-set p:old 1
+	run -77 as drop kv-backup --restore -p p: archive
+	run -77 as drop kv-backup --restore -p p: --dry-run archive
+	as drop kv-backup --restore -p p: --force archive
+	assert_equal "$(kv-get -k)" p:a
 }
 
 # bats test_tags=quick

@@ -1,0 +1,28 @@
+/*
+ * verdict.h - whether the store already has a record. Every load and restore
+ * that leaves out unchanged keys decides it here.
+ */
+#ifndef LOAD_VERDICT_H
+#define LOAD_VERDICT_H
+
+#include "cli/out.h"
+#include "txn/request.h"
+
+enum verdict : uint8_t {
+	VERDICT_SAME,
+	VERDICT_ADD,
+	VERDICT_CHANGE,
+	VERDICT_UNFINISHED, /* the store has only a collection's first parts */
+	VERDICT_DELETE,
+	VERDICTS,
+};
+
+/* Whether they agree in type, value, vector and expiry time, and the item is
+ * intact. For a collection, both are one part. */
+bool record_is_stored(const struct change *record, const struct item *item);
+
+/* Prints the line of --dry-run for a key that differs. 0 or KV_E... */
+[[nodiscard]] int verdict_print(struct out *out, enum verdict verdict,
+				struct slice key);
+
+#endif
