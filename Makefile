@@ -145,7 +145,9 @@ UNIT_OPT = $(call with_og,$(if $(filter -O2,$(CFLAGS)),-Og))
 TEST_WARNINGS = -Wno-format-nonliteral
 CFLAGS_ALL = $(CPPFLAGS_ALL) $(call with_og,$(CFLAGS)) $(WARNINGS) $(GCC_WARNINGS) \
 	$(HARDENING) $(ZERO_UNIONS) $(CFLAGS_EXTRA)
-LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(LIBRARY_DIRS) $(CFLAGS_EXTRA)
+# Debuggers find a package's symbols by the build ID, which not every GCC asks for.
+LDFLAGS_ALL = -Wl,--as-needed,--gc-sections,--build-id $(LDFLAGS) $(LIBRARY_DIRS) \
+	$(CFLAGS_EXTRA)
 # -lc comes first, because libbsd's archive has functions that libc has as well.
 LDLIBS_ALL = $(filter -l% %.a,$(FOUND)) $(LUA_LIBS) -lpthread -ldl -lm $(LDLIBS)
 # For tests and benchmarks.
@@ -198,7 +200,7 @@ OBJ := $(SRC:%.c=$(BUILD)/%.o)
 UNIT := $(patsubst %.c,$(BUILD)/t/%,$(notdir $(UNIT_SRC)))
 # Redis's clients, and Redis itself, against ours.
 REDIS := $(REDIS_SRC:t/redis/%.c=$(BUILD)/t/%)
-REDIS_SCRIPTS := $(shell find t/redis -maxdepth 1 -type f -perm -u+x)
+REDIS_SCRIPTS := $(if $(wildcard t/redis),$(shell find t/redis -maxdepth 1 -type f -perm -u+x))
 REDIS_TESTS := $(filter %_test,$(REDIS)) $(sort $(REDIS_SCRIPTS))
 # $(call tagged,TAG,FILE...) - those with a line such as "# bats file_tags=TAG".
 tagged = $(shell grep -lE '^. (bats )?file_tags=(.*,)?$(1)(,|$$)' $(2) </dev/null)

@@ -276,6 +276,27 @@ churn() {
 	run -65 kv-backup archive
 	assert_output --partial 'archive of another store'
 	assert_equal "$(records)" k=v
+	kv-backup --restore archive
+	kv-set k later
+	back_up
+	assert_equal "$(records)" k=later
+}
+
+@test "a restore is one write within a hash tag, and otherwise needs --at" {
+	start_server
+	printf '%s\told\n' '{t}a' '{t}b' x y | kv-set --bulk --per-tag
+	back_up
+	printf '%s\tnew\n' '{t}a' '{t}c' | kv-set --bulk
+	kv-backup --restore archive
+	kv-del x
+	kv-set z new
+	run -2 kv-backup --restore archive
+	kv-backup --restore --at "$(kv-backup --list archive | tail -n 1 | cut -f 5)" archive
+	assert_equal "$(dump | xargs)" 'x old y old {t}a old {t}b old'
+	kv-del --chunk 10 --force -p ''
+	kv-backup --restore --at "$(kv-backup --list archive | tail -n 1 | cut -f 5)" archive
+	back_up
+	assert_equal "$(kinds)" 'undo:1 undo:2 undo:3 range'
 }
 
 @test "a user must be able to read all keys" {
