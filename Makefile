@@ -730,7 +730,8 @@ lint-gcc: all
 lint-arm:
 	@echo "lint: warnings of clang, for Arm"
 	@echo $(filter-out t/%,$(COMPILED)) | xargs -r -n 50 -P $$(nproc) $(CLANG) -fsyntax-only \
-		--target=aarch64-linux-gnu -idirafter /usr/include/$$(uname -m)-linux-gnu \
+		--target=aarch64-linux-gnu -isystem /usr/aarch64-linux-gnu/include \
+		-idirafter /usr/include/$$(uname -m)-linux-gnu \
 		$(LUA_FIRST) $(CPPFLAGS_ALL) $(WARNINGS) -Werror
 
 # Those of the files $(2) whose first line names the interpreter $(1).

@@ -19,6 +19,7 @@
 #include "cli/prefix.h"
 #include "client/client.h"
 #include "client/open.h"
+#include "types/part.h"
 
 #include <assert.h>
 #include <inttypes.h>
