@@ -6,6 +6,7 @@
  */
 #include "cli/load/unchanged.h"
 
+#include "base/algo/radix_sort.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "cli/batch.h"
@@ -14,6 +15,7 @@
 #include "client/client.h"
 #include "types/part.h"
 
+#include <endian.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -53,23 +55,32 @@ int unchanged_prefix_is_vacant(kv *db, struct slice prefix)
 	return is_vacant(db, (struct range){.prefix = prefix}, slice_str(""));
 }
 
-int unchanged_span_is_vacant(kv *db, const struct change *changes, size_t n)
+/* The least and the greatest key, and the prefix of all. */
+struct key_span {
+	struct slice first, last, prefix;
+};
+
+static struct key_span span_of(const struct change *changes, size_t n)
 {
-	struct slice first = changes->key, last = changes->key;
-	size_t shared = 0;
+	struct key_span s = {changes->key, changes->key, changes->key};
 
 	for (size_t i = 1; i < n; i++)
-		if (slice_cmp(changes[i].key, last) > 0)
-			last = changes[i].key;
-		else if (slice_cmp(changes[i].key, first) < 0)
-			first = changes[i].key;
-	while (shared < MIN(last.len, first.len) &&
-	       last.data[shared] == first.data[shared])
-		shared++;
-	return is_vacant(db,
-			 (struct range){.prefix = slice_of(last.data, shared),
-					.from = first},
-			 last);
+		if (slice_cmp(changes[i].key, s.last) > 0)
+			s.last = changes[i].key;
+		else if (slice_cmp(changes[i].key, s.first) < 0)
+			s.first = changes[i].key;
+	s.prefix.len = 0;
+	while (s.prefix.len < MIN(s.first.len, s.last.len) &&
+	       s.first.data[s.prefix.len] == s.last.data[s.prefix.len])
+		s.prefix.len++;
+	return s;
+}
+
+int unchanged_span_is_vacant(kv *db, const struct change *changes, size_t n)
+{
+	const struct key_span s = span_of(changes, n);
+
+	return is_vacant(db, (struct range){s.prefix, .from = s.first}, s.last);
 }
 
 static int by_key_then_place(const void *a, const void *b)
@@ -81,6 +92,47 @@ static int by_key_then_place(const void *a, const void *b)
 	return order != 0 ? order : (x > y) - (x < y);
 }
 
+struct ranked_change {
+	uint64_t rank; /* the first eight bytes after the prefix of all keys */
+	const struct change *change;
+};
+
+static uint64_t rank_of(const void *item)
+{
+	return ((const struct ranked_change *)item)->rank;
+}
+
+/* qsort(3) alone would spend a fifth of a large load on cache misses. */
+static bool sort_by_key(const struct change **sorted,
+			const struct change *changes, size_t n)
+{
+	const size_t shared = span_of(changes, n).prefix.len;
+	struct ranked_change *ranked =
+		reallocarray(nullptr, n, 2 * sizeof(*ranked));
+
+	if (ranked == nullptr)
+		return false;
+	for (size_t i = 0; i < n; i++) {
+		struct slice rest = slice_from(changes[i].key, shared);
+		uint64_t word = 0;
+
+		memcpy(&word, rest.data, MIN(rest.len, sizeof(word)));
+		ranked[i] = (struct ranked_change){be64toh(word), &changes[i]};
+	}
+	radix_sort(ranked, ranked + n, n, sizeof(*ranked), rank_of);
+	for (size_t i = 0, first = 0; i < n; i++) {
+		sorted[i] = ranked[i].change;
+		if (i + 1 < n && ranked[i + 1].rank == ranked[i].rank)
+			continue;
+		if (i != first)
+			qsort((void *)(sorted + first), i + 1 - first,
+			      sizeof(*sorted), by_key_then_place);
+		first = i + 1;
+	}
+	free(ranked);
+	return true;
+}
+
 static int sort_changes(struct reduction *x)
 {
 	const struct request *req = x->whole;
@@ -88,12 +140,9 @@ static int sort_changes(struct reduction *x)
 
 	x->sorted = (const struct change **)calloc(req->nchanges,
 						   sizeof(*x->sorted));
-	if (x->sorted == nullptr)
+	if (x->sorted == nullptr ||
+	    !sort_by_key(x->sorted, req->changes, req->nchanges))
 		return err_no_memory("the changed records");
-	for (size_t i = 0; i < req->nchanges; i++)
-		x->sorted[i] = &req->changes[i];
-	qsort((void *)x->sorted, req->nchanges, sizeof(*x->sorted),
-	      by_key_then_place);
 	for (size_t i = 0; i < req->nchanges; i++) {
 		const struct change *c = x->sorted[i];
 
