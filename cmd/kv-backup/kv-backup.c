@@ -110,7 +110,7 @@ static void add_options(struct options *o, struct job *job, bool *actions)
 		{"prefix", 'p', "P", "only the keys that begin with P",
 		 .given = &job->selects, .take = take_prefix},
 		{"any-suffix", 0, NULL, ANY_SUFFIX_HELP,
-		 .given = &job->any_suffix},
+		 .given = &job->scope.any_suffix},
 		{"key", 0, "KEY", "only this key", .given = &job->selects,
 		 .take = take_key},
 		{"list", 'l', NULL, "print the times that can be restored",
@@ -179,9 +179,10 @@ static int check_job(const struct job *job, size_t operands)
 		why = "--keep requires a backup or --prune";
 	else if (job->selects && job->action != DUMP && job->action != RESTORE)
 		why = "--at, --key and --prefix require --restore or --dump";
-	else if (job->action != RESTORE && (job->dry_run || job->any_suffix))
+	else if (job->action != RESTORE &&
+		 (job->dry_run || job->scope.any_suffix))
 		why = "--dry-run and --any-suffix require --restore";
-	else if (job->any_suffix &&
+	else if (job->scope.any_suffix && job->at.kind != MOMENT_UNDO &&
 		 (job->name.data == NULL || job->scope.is_key))
 		why = "--any-suffix requires --prefix";
 	else if (job->action == RESTORE && job->name.data != NULL &&
@@ -190,8 +191,8 @@ static int check_job(const struct job *job, size_t operands)
 	else if (job->choice != 0 && job->at.kind == MOMENT_LATEST)
 		why = "--choice requires --at";
 	else if (job->database.chosen && job->action != DUMP &&
-		 job->action != LOG && !job->scope.is_key)
-		why = "--db requires --dump, --key or --log";
+		 job->action != LOG && job->action != RESTORE)
+		why = "--db requires --restore, --dump or --log";
 	else if (job->json && job->action != LIST && job->action != LOG)
 		why = "--json requires --list or --log";
 	if (why != NULL)
@@ -262,7 +263,7 @@ int main(int argc, char **argv)
 		r = moment_choose(&job.at, &job.choice);
 	job.scope.database_0 =
 		job.action == DUMP && database_is_0(&job.database);
-	if (r == 0 && !database_is_0(&job.database))
+	if (r == 0 && !job.scope.database_0)
 		r = database_prefix_of(&job.database,
 				       job.action == LOG ? &job.key
 							 : &job.scope.prefix);

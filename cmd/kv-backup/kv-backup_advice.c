@@ -72,7 +72,7 @@ int advise_restore(const struct job *job, struct moment at, unsigned choice,
 	if (job->database.chosen)
 		buf_printf(&command, " --db %u", job->database.number);
 	add_word(&command, job->scope.is_key ? " --key " : " -p ", job->name);
-	if (job->any_suffix)
+	if (job->scope.any_suffix)
 		buf_append_str(&command, " --any-suffix");
 	if (job->force)
 		buf_append_str(&command, " --force");

@@ -23,8 +23,7 @@ struct job {
 	struct scope scope;
 	struct slice name; /* of the scope, as it was typed */
 	struct slice key;  /* of LOG */
-	bool follow, new_base, prunes, selects, json, force, any_suffix,
-		dry_run;
+	bool follow, new_base, prunes, selects, json, force, dry_run;
 };
 
 /* For archive_release(). */

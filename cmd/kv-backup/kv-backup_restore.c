@@ -78,11 +78,13 @@ static bool is_unwritable(int code)
 	return code == KV_EPERM || code == KV_EFULL;
 }
 
-static struct prefix_choice chosen_prefix(const struct job *job)
+/* An undo without a prefix has that of its restore, and the same rule. */
+static struct prefix_choice chosen_prefix(const struct restoration *x)
 {
-	return (struct prefix_choice){job->scope.prefix,
-				      job->any_suffix || job->scope.is_key,
-				      "use --key"};
+	const struct scope scope = x->state.scope;
+
+	return (struct prefix_choice){
+		scope.prefix, scope.any_suffix || scope.is_key, "use --key"};
 }
 
 /* ---- the state ---- */
@@ -164,8 +166,8 @@ static int open_store(struct restoration *x)
 
 	if (r == 0 && x->db != nullptr)
 		r = identify(x);
-	if (r == 0 && x->db != nullptr && !x->job->scope.is_key)
-		r = prefix_check_store(chosen_prefix(x->job), x->db);
+	if (r == 0 && x->db != nullptr && !x->state.scope.is_key)
+		r = prefix_check_store(chosen_prefix(x), x->db);
 	if (r != KV_EDAMAGED)
 		return r;
 	return err_set(
@@ -194,7 +196,7 @@ static int compare(struct restoration *x)
 	int r;
 
 	x->records = (struct state_records){
-		&x->state, chosen_prefix(job),
+		&x->state, chosen_prefix(x),
 		.now_ms = is_local ? clock_wall_ms() : x->profile.clock_ms};
 	difference_release(d);
 	*d = (struct difference){{read_records, &x->records},

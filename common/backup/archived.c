@@ -62,6 +62,7 @@ static int find_undo(struct archived *s, struct archive *a, uint64_t number)
 	if (scope_includes(s->scope, s->undo.scope)) {
 		s->scope.prefix = s->undo.scope.prefix;
 		s->scope.is_key = s->undo.scope.is_key;
+		s->scope.any_suffix |= s->undo.scope.any_suffix;
 	}
 	if (!scope_includes(s->undo.scope, s->scope))
 		return err_set(KV_EDATA,

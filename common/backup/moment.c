@@ -217,7 +217,7 @@ int moment_parse(const char *what, const char *text, uint64_t now,
 		return err_set(KV_EUSAGE,
 			       "invalid %s '%s': expected a time such as "
 			       "2026-03-01T12:00:00Z, @1772366400 or '10 "
-			       "minutes ago', or a position",
+			       "minutes ago', a position, undo:N or file:N",
 			       what, text);
 	return out->is_relative && ambiguous != NULL
 		       ? duration_refuse_capital_m(what, text, ambiguous)

@@ -10,6 +10,7 @@
 struct scope {
 	struct slice prefix;
 	bool is_key;	 /* only the key that equals the prefix */
+	bool any_suffix; /* see cli/prefix.h */
 	bool database_0; /* no keys of the numbered databases */
 };
 

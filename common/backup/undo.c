@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define FACTS KEY_SYSTEM_PREFIX "undo:"
+#define FACT_ANY_SUFFIX FACTS "any-suffix"
 #define FACT_KEY FACTS "key"
 #define FACT_PREFIX FACTS "prefix"
 #define FACT_STORE FACTS "store"
@@ -33,7 +34,9 @@ static int fill(struct archive *a, const struct undo_request *req,
 
 	if (r == 0)
 		r = add_fact(&sorter,
-			     req->scope.is_key ? FACT_KEY : FACT_PREFIX,
+			     req->scope.is_key	     ? FACT_KEY
+			     : req->scope.any_suffix ? FACT_ANY_SUFFIX
+						     : FACT_PREFIX,
 			     req->scope.prefix);
 	if (r == 0)
 		r = full_copy(req->db, &range, &sorter, &v->summary,
@@ -88,6 +91,7 @@ static int take_fact(void *arg, const struct entry *e)
 	struct undo *u = arg;
 
 	u->scope.is_key |= slice_eq(e->key, slice_str(FACT_KEY));
+	u->scope.any_suffix |= slice_eq(e->key, slice_str(FACT_ANY_SUFFIX));
 	buf_append_slice(slice_eq(e->key, slice_str(FACT_STORE)) ? &u->store
 								 : &u->prefix,
 			 e->value);

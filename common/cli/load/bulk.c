@@ -534,7 +534,8 @@ static int replace_by_dump(struct load *l)
 static int compare_all(struct load *l)
 {
 	const struct bulk_options *o = l->options;
-	struct comparison c = {l->where, o->dry_run, .replace = o->replace};
+	struct comparison c = {l->where, o->dry_run, o->replace,
+			       .any_suffix = o->any_suffix};
 	bool has_pieces = is_dump(l) || is_redis(l) || o->chunk != 0;
 	struct change change;
 	int r = is_dump(l) ? reader_rewind(l->reader) : 0;

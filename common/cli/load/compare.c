@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "cli/load/verdict.h"
+#include "cli/prefix.h"
 #include "client/client.h"
 #include "client/open.h"
 #include "ops/ops.h"
@@ -300,16 +301,30 @@ static void keep_last_of_each_key(struct comparison *c)
 	c->n = n;
 }
 
-int comparison_end_piece(struct comparison *c, bool is_last)
+static int open_store(struct comparison *c)
 {
 	struct kv_options where = *c->where;
-	int r = 0;
+	int r;
 
 	where.create = false;
 	where.read_only = true;
-	if (c->db == NULL && !open_is_new_store(&where) &&
-	    (r = kv_open(&c->db, &where)) == 0 && client_blocks_writers(c->db))
+	if (open_is_new_store(&where))
+		return 0;
+	r = kv_open(&c->db, &where);
+	if (r == 0 && client_blocks_writers(c->db))
 		out_hold(c->out);
+	if (r != 0 || c->replace == NULL)
+		return r;
+	return prefix_check_store(
+		(struct prefix_choice){slice_str(c->replace),
+				       .any_suffix = c->any_suffix},
+		c->db);
+}
+
+int comparison_end_piece(struct comparison *c, bool is_last)
+{
+	int r = c->db == NULL ? open_store(c) : 0;
+
 	for (size_t i = 0; i < c->n && r == 0; i += KEYS_AT_ONCE)
 		r = judge_some(c, records_of(c) + i,
 			       MIN(c->n - i, KEYS_AT_ONCE));

@@ -11,13 +11,14 @@
 #include "cli/out.h"
 #include "txn/request.h"
 
-/* Starts with the first three, and zeros. */
+/* Starts with the first four, and zeros. */
 struct comparison {
 	const struct kv_options *where;
 	struct out *out;
 	/* Other keys with this prefix would be deleted; or NULL. If there are
 	 * several pieces, they must be in key order. */
 	const char *replace;
+	bool any_suffix; /* see cli/prefix.h */
 
 	uint64_t differences;
 	size_t n; /* records of the piece */

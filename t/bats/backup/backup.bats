@@ -360,13 +360,17 @@ undo_a_mistake() {
 	is_current -d s
 }
 
-@test "a large dump replaces a prefix in pieces, with a warning" {
+@test "a large difference from a dump is written in pieces, with a warning" {
 	start_server
 	seq 2 2 8000 | awk '{ printf "k%05d\t%05000d\n", $1, $1 }' | kv-set --bulk
 	kv-set l 1
 	kv-backup archive
 	seq 0 3 30000 | awk '{ printf "k%05d\tnew\n", $1 }' | kv-set --bulk
 	kv-backup --dump -p k archive >large
+	run -0 kv-set --bulk --replace k large
+	assert_output ''
+	is_current
+	seq 30000 | awk '$1 % 20 { printf "k%05d\tnew\n", $1 }' | kv-set --bulk
 	run -0 kv-set --bulk --replace k large
 	assert_output --partial 'too large for one atomic write'
 	is_current

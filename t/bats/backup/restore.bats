@@ -220,6 +220,10 @@ check_heir() {
 	run -1 kv-get added
 	kv-backup --restore --db 2 --key k archive
 	assert_equal "$(kv-get --db 2 k)" old
+	kv-set --db 2 added new
+	kv-backup --restore --db 2 archive
+	assert_equal "$(kv-get --db 2 -k -p '') $(kv-get k1)" 'k new'
+	run -2 kv-backup --restore --db 0 archive
 	run -1 kv-backup --restore --key absent archive
 	run -2 kv-backup --restore --key k -p k archive
 }

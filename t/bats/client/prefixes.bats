@@ -33,6 +33,7 @@ check() {
 		if [ $# = 3 ]; then
 			run -2 take $command "$1"
 			assert_output --partial "would also take '$2': $3"
+			[ $command = stream ] || run -2 take $command "$1" --dry-run
 			assert_equal "$(kv-get "$2")" other
 			take $command "$1" --any-suffix
 		else
@@ -72,6 +73,22 @@ check_all() {
 	run -2 kv-set --bulk --replace user:42 <<<$'user:420\tv'
 	run -1 kv-get user:420
 	[ ! -e new ]
+}
+
+@test "an undo keeps the rule of its restore" {
+	kv-set user:42 old
+	kv-backup archive
+	kv-set user:42 new
+	careful=$(kv-backup --restore -p user:42 archive)
+	plain=$(kv-backup --restore -p user:42 --any-suffix archive)
+	kv-set user:420 later
+	run -2 kv-backup --restore --at "$careful" archive
+	assert_output --partial "would also take 'user:420'"
+	kv-backup --restore --at "$plain" archive
+	assert_equal "$(dump | xargs)" 'user:42 old'
+	kv-set user:420 later
+	kv-backup --restore --at "$careful" --any-suffix archive
+	assert_equal "$(dump | xargs)" 'user:42 new'
 }
 
 @test "the refusal names the separator that follows the name" {

@@ -487,9 +487,11 @@ retries_jobs() {
 
 # The backup of "late" was paused after its snapshot. Meanwhile, in the second
 # that the file "written" names, the colour changed from blue to green.
-@test "the next backup corrects the time that one by 0.6.0 claims" {
+# The host has been restarted since, so a clock that was set back would explain it too.
+@test "the next backup puts the time that one by 0.6.0 claims in doubt" {
 	unpack $protocol9-faults
 	kv-backup --dump --at "@$(<written)" late.archive | grep '"value":"blue"'
 	kv-backup -d late late.archive
-	kv-backup --dump --at "@$(<written)" late.archive | grep '"value":"green"'
+	run -2 kv-backup --dump --at "@$(<written)" late.archive
+	kv-backup --dump --at "@$(<written)" --choice 2 late.archive | grep '"value":"green"'
 }
