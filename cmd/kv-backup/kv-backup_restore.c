@@ -213,7 +213,8 @@ static int compare(struct restoration *x)
 		return err_set(KV_EPERM, "permission denied: cannot read the "
 					 "keys to compare them");
 	if (job->name.data != nullptr && !d->is_unread &&
-	    d->all.keys + d->verdicts[VERDICT_DELETE] == 0) {
+	    d->all.keys + x->records.expired + d->verdicts[VERDICT_DELETE] ==
+		    0) {
 		err_set(0, "neither the store nor that state has %s",
 			job->scope.is_key ? "the key"
 					  : "a key with the prefix");

@@ -24,11 +24,22 @@ int delays_add(struct delays *d, struct delay delay)
 	return buf_failed(&d->list) ? err_no_memory("the delays of jobs") : 0;
 }
 
+/* The number of attempts follows the state. */
+static bool was_tried(struct slice job)
+{
+	const char *tab = memchr(job.data, '\t', job.len);
+
+	return tab != NULL && tab + 1 != job.data + job.len && tab[1] != '0';
+}
+
 /* kv-protocol(7) describes the value: a job's state, and then its lock. */
 static int add_listed(struct delays *d, const struct item *job)
 {
 	struct lock_facts lock = lock_read(job->value);
 
+	if (!job->damaged && d->has_attempts && was_tried(job->value))
+		return delays_add(
+			d, (struct delay){job->key, .due_ms = UINT64_MAX});
 	if (job->damaged ||
 	    !slice_has_prefix(job->value, slice_str("delayed\t")))
 		return 0;

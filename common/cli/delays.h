@@ -19,6 +19,9 @@ struct delay {
 
 /* Starts with zeros. */
 struct delays {
+	/* The caller's: jobs that have been tried are listed too, as never due.
+	 */
+	bool has_attempts;
 	struct buf list; /* of struct delay, in key order */
 	struct arena keys;
 };

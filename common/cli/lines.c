@@ -36,13 +36,23 @@ static size_t own_escape(const char *p, const char *end)
 /* A:, B: and Q: label paragraphs more often than drives. */
 #define DRIVE_LETTERS "CDEFGHIJKLMNOPRSTUVWXYZcde"
 
-/* As in "Part I:\nThe end": the letter follows a word, and what follows the
- * escape would make a folder's name such as "nThe". */
+/* As in "Part I:\nThe end": the letter follows a capitalised word, and no
+ * folder has a name such as "nThe". After the usual drives, "nVidia" may be
+ * one, so a further word has to follow. */
 static bool follows_heading(struct slice text, const char *p)
 {
-	return p - text.data >= 4 && p[-3] == ' ' &&
-	       (isalpha((unsigned char)p[-4]) || (signed char)p[-4] < 0) &&
-	       !is_octal(p[1]) && !islower((unsigned char)p[2]);
+	const char *word = p - 3, *next = p + 2, *end = text.data + text.len;
+
+	if (p - text.data < 4 || *word != ' ' || p[1] != 'n' ||
+	    islower((unsigned char)*next))
+		return false;
+	while (word != text.data && islower((unsigned char)word[-1]))
+		word--;
+	while (next != end && *next != ' ' && *next != '\\')
+		next++;
+	return word != text.data && isupper((unsigned char)word[-1]) &&
+	       (strchr("CDEcde", p[-2]) == NULL ||
+		(next != end && *next == ' '));
 }
 
 /* As in C:\temp, but not in the YAML "c:\n  b". */

@@ -348,7 +348,7 @@ int client_ask(kv *db, const struct request *req, struct reply *reply)
 	return r;
 }
 
-int client_has_queues(kv *db, bool *has)
+static int has_mode(kv *db, const char *mode, bool *has)
 {
 	struct reply reply = {0};
 	int r = client_is_embedded(db)
@@ -356,12 +356,24 @@ int client_has_queues(kv *db, bool *has)
 			: client_ask(db, &(struct request){.op = OP_INFO},
 				     &reply);
 
-	*has = true;
+	*has = false;
 	for (size_t i = 0; r == 0 && i < reply.ninfo; i++)
 		if (strcmp(reply.info[i].name, "mode") == 0)
-			*has = !slice_eq(reply.info[i].text,
-					 slice_str("masterless"));
+			*has = slice_eq(reply.info[i].text, slice_str(mode));
 	return r == KV_EPERM ? 0 : r;
+}
+
+int client_has_queues(kv *db, bool *has)
+{
+	int r = has_mode(db, "masterless", has);
+
+	*has = !*has;
+	return r;
+}
+
+int client_is_in_ceph(kv *db, bool *is)
+{
+	return has_mode(db, "rados", is);
 }
 
 int client_fence(kv *db)

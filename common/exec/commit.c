@@ -70,7 +70,10 @@ int dimension_admit(struct store_txn *x, const struct request *req,
 		return txn_no_memory();
 	/* A refusal may be due to a write that is not durable yet. */
 	txn_depends_on_all(x);
-	r = dimension_check(x->s, req->has_range ? &req->range : NULL, use);
+	r = dimension_check(x->s,
+			    req->has_range && !req->keeps_checked ? &req->range
+								  : NULL,
+			    use);
 	if (r != 0 || !dimension_update(x->s, use, value, &change))
 		return r;
 	return write_set_append(&x->txn.writes, &change);

@@ -162,15 +162,16 @@ static int check_all(struct txn *t, const struct request *req,
 	return r;
 }
 
+static int delete_others(struct txn *t, const struct request *req);
+
 static int bulk_set(struct txn *t, const struct request *req,
 		    struct reply *reply)
 {
 	struct change *c = req->changes, *end = c + req->nchanges;
-	uint64_t replaced;
 	int r = check_all(t, req, reply);
 
 	if (r == 0 && req->has_range)
-		r = op_delete_range(t, &req->range, &replaced);
+		r = delete_others(t, req);
 	if (r == 0)
 		reply->count = 0;
 	while (c != end && r == 0) {
@@ -294,6 +295,7 @@ static int touch(struct txn *t, const struct request *req, struct reply *reply)
 
 struct deletions {
 	struct txn *txn;
+	const struct change *kept, *kept_end; /* keys that stay, in order */
 	struct change *list;
 	uint64_t n, max;
 };
@@ -302,6 +304,10 @@ static bool delete_this(void *arg, struct slice key)
 {
 	struct deletions *d = arg;
 
+	while (d->kept != d->kept_end && slice_cmp(d->kept->key, key) < 0)
+		d->kept++;
+	if (d->kept != d->kept_end && slice_eq(d->kept->key, key))
+		return true;
 	/* One more than were counted: the clock went back, and a key that had
 	 * expired seems to be there again. */
 	if (d->n == d->max)
@@ -313,10 +319,11 @@ static bool delete_this(void *arg, struct slice key)
 	return d->txn->failed == 0;
 }
 
-int op_delete_range(struct txn *t, const struct range *range, uint64_t *deleted)
+static int delete_range(struct deletions d, const struct range *range,
+			uint64_t *deleted)
 {
 	struct range all = *range;
-	struct deletions d = {.txn = t};
+	struct txn *t = d.txn;
 	int r;
 
 	all.to_write = true;
@@ -324,7 +331,8 @@ int op_delete_range(struct txn *t, const struct range *range, uint64_t *deleted)
 	if (t->failed != 0 || d.max == 0)
 		return t->failed;
 	*deleted = d.max;
-	if (txn_delete_prefix(t, &all, d.max) || t->failed != 0)
+	if ((d.kept == d.kept_end && txn_delete_prefix(t, &all, d.max)) ||
+	    t->failed != 0)
 		return t->failed;
 	/* Subscribers are not to see a deletion of a key that is replaced. */
 	t->writes.appends = false;
@@ -335,7 +343,32 @@ int op_delete_range(struct txn *t, const struct range *range, uint64_t *deleted)
 	if (r == 0)
 		r = t->failed;
 	*deleted = d.n;
-	return r != 0 ? r : txn_change(t, d.list, d.n);
+	return r != 0 || d.n == 0 ? r : txn_change(t, d.list, d.n);
+}
+
+int op_delete_range(struct txn *t, const struct range *range, uint64_t *deleted)
+{
+	return delete_range((struct deletions){.txn = t}, range, deleted);
+}
+
+static int delete_others(struct txn *t, const struct request *req)
+{
+	const struct change *end = req->changes + req->nchanges, *kept = end;
+	uint64_t deleted;
+
+	for (const struct change *c = req->changes;
+	     req->keeps_checked && c != end; c++) {
+		if (kept == end && c->kind == CHANGE_NOTHING)
+			kept = c;
+		else if (kept != end && (c->kind != CHANGE_NOTHING ||
+					 slice_cmp(c[-1].key, c->key) > 0))
+			return err_set(
+				KV_EDATA,
+				"with 'keep', the items that are only a "
+				"condition must come last, in key order");
+	}
+	return delete_range((struct deletions){t, kept, .kept_end = end},
+			    &req->range, &deleted);
 }
 
 static int count(struct txn *t, const struct request *req, struct reply *reply)

@@ -400,6 +400,9 @@ struct request {
 	/* Of OP_BULK_SET and OP_DELETE: it is enough that the keys of each tag
 	 * change at once. Only a store in Ceph makes use of that. */
 	bool per_tag;
+	/* Of OP_BULK_SET with has_range: the keys of CHANGE_NOTHING stay. Those
+	 * changes come last, in key order. */
+	bool keeps_checked;
 	/* Of OP_DELETE: the keys are jobs, and their workers are to stop. */
 	bool cancels;
 

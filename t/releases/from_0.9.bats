@@ -118,6 +118,12 @@ add_older() {
 		kv-set q:a $leader
 		kv-queue work -t 60 --results done: q: cat
 		assert_equal "$(kv-get done:a | jq -r .stdout)" $leader
+		printf 'p:%s\t1\n' a b | kv-set --bulk --replace p:
+		kv-get --dump -p p: >dump
+		printf 'p:%s\t1\n' a c | kv-set --bulk --replace p:
+		assert_equal "$(kv-get -k -p p: | xargs)" 'p:a p:c'
+		kv-set -a "127.0.0.1:${ports[n3]}" --bulk --replace p: dump
+		assert_equal "$(kv-get -k -p p: | xargs)" 'p:a p:b'
 		kv-del --force --prefix ''
 	done
 }

@@ -267,7 +267,7 @@ static int begin_scan(struct merge *m, kv *db)
 int difference_find(struct difference *d, kv *db)
 {
 	struct merge m = {d, clock_wall_ms(), .pages.has_ended = true,
-			  .has_queues = true};
+			  .delays.has_attempts = true, .has_queues = true};
 	int r = db != nullptr ? begin_scan(&m, db) : 0;
 
 	if (r == KV_EPERM) {

@@ -66,72 +66,80 @@ static int gather_all(struct batch *to, const struct batch *from)
 	return r;
 }
 
-/* Whether the write has to fail if another client has changed a key that it
- * leaves out. A large range is no snapshot anyway. */
-static bool needs_checks(const struct writer *w)
-{
-	const struct difference *d = w->replacement->difference;
-
-	return d->checks.count != 0 && d->changed.delayed == 0 &&
-	       d->all.bytes <= DIFFERENCE_ATOMIC_BYTES &&
-	       !client_is_embedded(w->restore.db);
-}
-
-/* KV_ECONDITION: nothing was written, because another client has. */
-static int write_batch(struct writer *w)
+/* The same as writing all records over the range. Then the server deletes the
+ * other keys, even those that a client has added meanwhile. */
+static int write_over_range(struct writer *w)
 {
 	const struct difference *d = w->replacement->difference;
 	struct request req;
 	struct reply reply;
-	int r;
+	int r = difference_read(d, gather, &w->batch);
 
-	if (needs_checks(w)) {
-		r = gather_all(&w->batch, &d->checks);
-		req = request_for(w);
-		if (r == 0)
-			r = client_ask(w->restore.db, &req, &reply);
-		/* The checks may span hash tags, or be too many. */
-		if (r != KV_EUSAGE && r != KV_ETOOBIG)
-			return r;
-		w->batch.count -= d->checks.count;
-	}
-	req = request_for(w);
-	return restore_store(&w->restore, &req, &reply);
-}
-
-static int write_difference(struct writer *w)
-{
-	const struct difference *d = w->replacement->difference;
-	const bool replaces = d->takes_all && d->range.to.len == 0;
-	struct request req;
-	struct reply reply;
-	int r;
-
-	batch_clear(&w->batch);
-	r = replaces ? 0 : gather_all(&w->batch, &d->deletions);
 	if (r == 0)
-		r = difference_read(d, gather, &w->batch);
-	if (r != 0 || !replaces)
-		return r == 0 && w->batch.count != 0 ? write_batch(w) : r;
+		r = gather_all(&w->batch, &d->checks);
 	req = request_for(w);
 	req.op = w->batch.count != 0 ? OP_BULK_SET : OP_DELETE;
 	req.has_range = true;
 	req.range.prefix = d->range.prefix;
-	return restore_store(&w->restore, &req, &reply);
+	req.keeps_checked = d->checks.count != 0;
+	return r != 0 ? r : restore_store(&w->restore, &req, &reply);
+}
+
+static int write_listed(struct writer *w)
+{
+	const struct difference *d = w->replacement->difference;
+	struct request req;
+	struct reply reply;
+	int r = gather_all(&w->batch, &d->deletions);
+
+	if (r == 0)
+		r = difference_read(d, gather, &w->batch);
+	req = request_for(w);
+	return r == 0 && req.nchanges != 0
+		       ? restore_store(&w->restore, &req, &reply)
+		       : r;
+}
+
+/* Whether the records could all be one write over the range. */
+static bool can_take_all(const struct difference *d)
+{
+	return d->range.to.len == 0 && d->all.bytes <= DIFFERENCE_ATOMIC_BYTES;
+}
+
+/* A directory has no other writer, and Ceph no write across hash tags. */
+static int write_difference(struct writer *w)
+{
+	const struct difference *d = w->replacement->difference;
+	bool is_in_ceph = false;
+	int r = 0;
+
+	batch_clear(&w->batch);
+	if (!can_take_all(d) ||
+	    (!d->takes_all && client_is_embedded(w->restore.db)))
+		return write_listed(w);
+	if (!d->takes_all && !key_has_braces(d->range.prefix))
+		r = client_is_in_ceph(w->restore.db, &is_in_ceph);
+	return r != 0 ? r : is_in_ceph ? write_listed(w) : write_over_range(w);
 }
 
 int replacement_write_at_once(struct replacement *x)
 {
+	struct difference *d = x->difference;
 	struct writer w = {x, .restore = {.db = x->db, .never_divides = true}};
 	int r = check_types(&w);
 
-	assert(difference_is_small(x->difference));
+	assert(difference_is_small(d));
 	if (r == 0)
 		r = restore_raise_floor(&w.restore, x->floor);
-	if (r == 0)
-		r = write_difference(&w);
-	if (r == KV_ECONDITION && needs_checks(&w)) {
-		difference_take_all(x->difference);
+	if (r != 0)
+		return finish(&w, r);
+	r = write_difference(&w);
+	/* If the conditions were too many, all records would be more. */
+	if (r == KV_ETOOBIG && d->checks.count != 0 && can_take_all(d)) {
+		batch_clear(&w.batch);
+		r = write_listed(&w);
+	} else if (needs_whole_write(r) && !d->takes_all && can_take_all(d)) {
+		difference_take_all(d);
 		r = write_difference(&w);
 	}
 	return finish(&w, r);

@@ -190,7 +190,8 @@ int restore_write(struct restore *r, struct request *req, struct reply *reply)
 	if (!r->per_tag) {
 		int code = client_ask(r->db, req, reply);
 
-		if (code != KV_EUSAGE || client_is_embedded(r->db))
+		if (code != KV_EUSAGE || client_is_embedded(r->db) ||
+		    req->keeps_checked)
 			return code;
 	}
 	req->per_tag = r->per_tag = true;

@@ -1,8 +1,10 @@
 /*
  * unchanged.c - see unchanged.h.
  *
- * An unchanged key becomes a condition on its version. If one fails, the write
- * is made as it was given.
+ * An unchanged key becomes a condition on its version, and the server deletes
+ * the other keys of a range. If a condition fails, the write is made as it was
+ * given. Where there are no conditions, or no other writers, the client finds
+ * the keys to delete.
  */
 #include "cli/load/unchanged.h"
 
@@ -231,12 +233,10 @@ static int delete_if_other(void *arg, const struct item *item)
 		       : batch_add(&x->deletions, &c);
 }
 
-/* Finds the changes, the checks and the deletions. */
+/* Finds the changes and the checks. */
 static int reduce(struct reduction *x)
 {
 	const struct request *req = x->whole;
-	const struct range others = {.prefix = req->range.prefix,
-				     .whole = true};
 	bool may_stay = false;
 	int r = 0;
 
@@ -253,8 +253,6 @@ static int reduce(struct reduction *x)
 	r = sort_changes(x);
 	for (size_t at = 0; r == 0 && at < x->n;)
 		r = compare_some(x, &at);
-	if (r == 0 && x->checks.len != 0 && req->has_range)
-		r = client_scan_keys(x->db, &others, delete_if_other, x);
 	/* The user may have no right to read, or an old value be too long. */
 	return r == KV_EPERM || r == KV_ETOOBIG ||
 			       (r == 0 && x->checks.len == 0)
@@ -262,32 +260,42 @@ static int reduce(struct reduction *x)
 		       : r;
 }
 
+static int add_deletions(struct reduction *x)
+{
+	const struct range others = {.prefix = x->whole->range.prefix,
+				     .whole = true};
+	int r = client_scan_keys(x->db, &others, delete_if_other, x);
+
+	buf_append(&x->changes, x->deletions.changes,
+		   x->deletions.count * sizeof(struct change));
+	return r == KV_EPERM ? WRITES_ALL : r;
+}
+
 static int write_reduced(struct reduction *x, struct unchanged_options o,
 			 struct reply *reply)
 {
 	struct request req = *x->whole;
 	bool has_conditions = false;
-	int r = 0;
+	int r = o.is_atomic && !client_is_embedded(x->db)
+			? client_has_queues(x->db, &has_conditions)
+			: 0;
 
-	buf_append(&x->changes, x->deletions.changes,
-		   x->deletions.count * sizeof(*req.changes));
-	if (x->changes.len == 0 && !o.is_fenced)
-		return 0;
-	if (o.is_atomic && !client_is_embedded(x->db))
-		r = client_has_queues(x->db, &has_conditions);
+	if (r == 0 && req.has_range && !has_conditions) {
+		r = add_deletions(x);
+		req.has_range = false;
+		req.range = (struct range){};
+	}
+	if (r != 0 || (x->changes.len == 0 && !req.has_range && !o.is_fenced))
+		return r;
 	if (has_conditions)
 		buf_append_slice(&x->changes, buf_slice(&x->checks));
-	if (r != 0 || x->changes.len == 0)
-		return r != 0 ? r : WRITES_ALL;
 	if (buf_failed(&x->changes))
 		return err_no_memory("the changed records");
-	req.has_range = false;
-	req.range = (struct range){};
+	req.keeps_checked = req.has_range;
 	req.changes = (struct change *)(void *)x->changes.data;
 	req.nchanges = x->changes.len / sizeof(*req.changes);
-	r = client_ask(x->db, &req, reply);
-	/* A range is deleted without naming its keys, however many they are. */
-	return r == KV_ECONDITION || r == KV_ETOOBIG ? WRITES_ALL : r;
+	r = req.nchanges != 0 ? client_ask(x->db, &req, reply) : WRITES_ALL;
+	return needs_whole_write(r) ? WRITES_ALL : r;
 }
 
 int unchanged_write(kv *db, const struct request *req,

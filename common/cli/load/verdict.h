@@ -21,6 +21,17 @@ enum verdict : uint8_t {
  * intact. For a collection, both are one part. */
 bool record_is_stored(const struct change *record, const struct item *item);
 
+/* Whether a write that left out unchanged keys was refused for that, so that
+ * the whole one may work: another client has changed one of them, the
+ * conditions are too many, the server does not know "keep", or the vectors get
+ * another length.
+ */
+static inline bool needs_whole_write(int code)
+{
+	return code == KV_ECONDITION || code == KV_ETOOBIG ||
+	       code == KV_EUSAGE || code == KV_EDATA;
+}
+
 /* Prints the line of --dry-run for a key that differs. 0 or KV_E... */
 [[nodiscard]] int verdict_print(struct out *out, enum verdict verdict,
 				struct slice key);

@@ -111,6 +111,8 @@ static void write_items(struct buf *out, const struct request *req,
 	buf_append_char(out, ']');
 	if (req->has_range)
 		write_member(out, "replace", req->range.prefix);
+	if (req->keeps_checked)
+		LITERAL(out, ",\"keep\":true");
 }
 
 static void write_push(struct buf *out, const struct request *req,

@@ -94,6 +94,7 @@ static const char *const names[FIELDS] = {
 	[FIELD_TRIES] = "tries",
 	[FIELD_NESTED] = "nested",
 	[FIELD_CANCEL] = "cancel",
+	[FIELD_KEEP] = "keep",
 	[FIELD_RESULT] = "result",
 	[FIELD_DUE_MS] = "due_ms",
 	[FIELD_RESUMED] = "resumed",

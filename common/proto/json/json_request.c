@@ -159,6 +159,9 @@ static int read_items(struct parse *p)
 	for (size_t i = 0; code == 0 && i < l.n; i++)
 		code = read_item(p, &l, &p->req->changes[i]);
 	p->req->has_range = json_field_given(&p->f, FIELD_REPLACE);
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_KEEP,
+				       &p->req->keeps_checked);
 	return code ? code
 		    : json_field_bytes(&p->f, FIELD_REPLACE, KV_KEY_MAX,
 				       &p->req->range.prefix);
@@ -638,7 +641,9 @@ static const struct op_rule {
 	{OP("rename"),
 	 KEY | PREFIX | FIELD_BIT(FIELD_TO) | FIELD_BIT(FIELD_REPLACE) | WRITE,
 	 FIELD_BIT(FIELD_TO), read_rename, OP_RENAME, 0},
-	{OP("bulk_set"), ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE,
+	{OP("bulk_set"),
+	 ITEMS | FIELD_BIT(FIELD_REPLACE) | FIELD_BIT(FIELD_KEEP) | WRITE |
+		 WHOLE,
 	 ITEMS, read_items, OP_BULK_SET, 0},
 	{OP("scan"),
 	 RANGE | PAGE | STALE | COLLECTIONS | FIELD_BIT(FIELD_SIZES) |

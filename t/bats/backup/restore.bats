@@ -189,6 +189,33 @@ check_heir() {
 	assert_equal "$(kv-queue list --json q: | jq -r .state)" delayed
 }
 
+@test "a job that has failed starts afresh, and a key that has expired is no error" {
+	kv-queue add q: job
+	kv-set --ttl 0.5 brief 1
+	kv-backup archive
+	run ! kv-queue work -n --halt q: false
+	assert_equal "$(kv-queue list --json q: | jq .attempts)" 1
+	kv-backup --restore --at "$(latest)" -p q: archive
+	assert_equal "$(kv-queue list --json q: | jq -r '"\(.state) \(.attempts)"')" 'ready 0'
+	eventually is_gone brief
+	run -0 kv-backup --restore --at "$(latest)" --key brief archive
+	assert_output --partial expired
+}
+
+is_gone() { ! kv-get "$1"; }
+
+@test "a restore or reload changes the length of the vectors" {
+	vectors() { printf '{"key":"p:%s","value":"v"%s}\n' plain '' a ",\"vector\":$1"; }
+	for place in in_directory on_server; do
+		$place
+		vectors '[1,2]' | kv-set --bulk --json --replace p:
+		kv-backup archive
+		vectors '[1,2,3]' | kv-set --bulk --json --replace p:
+		kv-backup --restore archive
+		kv-get --json p:a | jq -en 'input | .vector == [1, 2]'
+	done
+}
+
 @test "a dry run creates no store, and a restore without a difference raises the floor" {
 	fill
 	run -1 kv-backup --restore --dry-run -d new archive

@@ -76,6 +76,37 @@ check_loads() {
 	check_loads
 }
 
+@test "of two replacements at once, one wins" {
+	on_server
+	seq 200 | sed 's/.*/c:&\tv/' >base
+	for name in a b; do
+		printf 'c:%s\t1\n' $name | cat base - >$name.txt
+		kv-set -d $name --bulk $name.txt
+		kv-get -d $name --dump >$name.dump
+	done
+	for format in txt dump; do
+		for _ in {1..10}; do
+			kv-set --bulk --replace c: base
+			kv-set --bulk --replace c: a.$format 3>&- &
+			kv-set --bulk --replace c: b.$format
+			wait $!
+			assert_equal "$(kv-get -c -p c:)" 201
+		done
+	done
+}
+
+@test "the protocol keeps the checked keys of a range only if they come last, in order" {
+	keep() { send_lines "$KV_ADDR" '{"op":"bulk_set","replace":"p:","keep":true,"items":['"$1"']}'; }
+	on_server
+	printf 'p:%s\t1\n' a b c | kv-set --bulk
+	a='{"key":"p:a","if":"present"}' c='{"key":"p:c","if":"present"}'
+	for items in "$c,$a" "$a,[\"p:d\",\"1\"]"; do
+		keep "$items" | grep 'in key order'
+	done
+	keep "[\"p:d\",\"1\"],$a,$c"
+	assert_equal "$(kv-get -k -p p: | xargs)" 'p:a p:c p:d'
+}
+
 @test "the last record of a key wins, whatever the store has" {
 	for stored in 1 2 3; do
 		kv-set A $stored

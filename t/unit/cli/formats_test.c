@@ -446,6 +446,10 @@ static void unescaped_input_is_refused(void)
 	      "a=Part I:\\nThe end|b=Vitamin D:\\n20 ug|");
 	FAILS(AS(TSV), "a\tOpen D:\\notes\n", "unescaped");
 	FAILS(AS(TSV), "a\tD:\\n8n\n", "unescaped");
+	FAILS(AS(TSV), "a\tRun Z:\\t32 now\n", "unescaped");
+	FAILS(AS(TSV), "a\tfiles in Z:\\nVidia too\n", "unescaped");
+	FAILS(AS(TSV), "a\tOpen C:\\nVidia\n", "unescaped");
+	READS(AS(TSV), "a\tAct V:\\nEnd\n", "a=Act V:\\nEnd|");
 	READS(AS(TSV), "a\tC:\\tx\\001\\002\n", "a=C:\\tx\\001\\002|");
 	READS(AS(TSV), "a\tC:\\\\temp x:\\n  y: 1\\ny:\\n\\001\n",
 	      "a=C:\\\\temp x:\\n  y: 1\\ny:\\n\\001|");
