@@ -124,13 +124,17 @@ write_through() {
 	assert_equal "$(kv-get -d t --count)" 0
 }
 
-@test "a replacement in one write names a front end that hangs" {
+@test "nor can one that hung during a small replacement" {
 	head -n 7000 records | kv-set -d part --bulk
 	kv-get -d part --dump >whole
 	write_through STOP whole --replace k:
 	kv-get -d t --dump | cmp - whole
-	assert_equal $status 75
-	assert_regex "$(cat err)" "all records were stored.*$first.*stop it"
+	assert_equal "$status $(cat err)" '0 '
+	kv-del -d t --per-tag --prefix k:
+	kv-set -d t k:later 1
+	kill -CONT "$server"
+	eventually is_idle
+	assert_equal "$(kv-get -d t -k -p k:)" k:later
 }
 
 @test "a restore without another front end reports an unknown outcome" {

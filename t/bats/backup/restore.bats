@@ -197,12 +197,12 @@ check_heir() {
 	assert_equal "$(kv-queue list --json q: | jq .attempts)" 1
 	kv-backup --restore --at "$(latest)" -p q: archive
 	assert_equal "$(kv-queue list --json q: | jq -r '"\(.state) \(.attempts)"')" 'ready 0'
-	eventually is_gone brief
+	eventually has_expired brief
 	run -0 kv-backup --restore --at "$(latest)" --key brief archive
 	assert_output --partial expired
 }
 
-is_gone() { ! kv-get "$1"; }
+has_expired() { ! kv-get "$1"; }
 
 @test "a restore or reload changes the length of the vectors" {
 	vectors() { printf '{"key":"p:%s","value":"v"%s}\n' plain '' a ",\"vector\":$1"; }
