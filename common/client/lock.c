@@ -254,7 +254,7 @@ int lock_keep(kv *db, struct client_lock *lock)
 
 /* Its lock is listed without a running attempt. Damage to the job's state has
  * that effect too, but leaves its key. */
-static bool is_cancelled(kv *db, const struct client_lock *lock)
+bool lock_job_is_cancelled(kv *db, const struct client_lock *lock)
 {
 	struct slice name = lock->name;
 	const struct request list = {.op = OP_LOCKS,
@@ -270,17 +270,6 @@ static bool is_cancelled(kv *db, const struct client_lock *lock)
 	return client_ask(db, &get, &reply) == 0 &&
 	       (!reply.items->found ||
 		reply.items->version != lock->queue->version);
-}
-
-bool lock_job_is_cancelled(kv *db, const struct client_lock *lock)
-{
-	unsigned timeout_ms = client_timeout_ms(db);
-	bool cancelled;
-
-	client_set_timeout(db, (unsigned)(lock->ttl_ms / 12));
-	cancelled = is_cancelled(db, lock);
-	client_set_timeout(db, timeout_ms);
-	return cancelled;
 }
 
 /* What an unlock reports, and its result. */

@@ -70,8 +70,7 @@ int lock_renew(kv *db, struct client_lock *lock);
 /* The same, but it leaves a server that hangs in time to ask another. */
 int lock_keep(kv *db, struct client_lock *lock);
 
-/* Whether the job that is held has been cancelled. It leaves a server that
- * hangs in time for the next renewal, and is false after an error. */
+/* Whether the job that is held has been cancelled. False after an error. */
 bool lock_job_is_cancelled(kv *db, const struct client_lock *lock);
 
 /* Gives the lock back, or the place among those who wait. Of a queue: all that

@@ -25,6 +25,16 @@ write_under_locks() {
 	write_under_locks
 }
 
+@test "a large Raft write on thin links does not end a running job" {
+	start_nodes 3
+	on 1 kv-queue add video: holiday
+	eventually on 1 kv-cluster transfer n1
+	text 9000000 >value
+	shape 20 10 0
+	on 2 kv-queue work -n --keep-env --lease 6 video: \
+		sh -c 'exec kv-set -a unix:n1/kv.sock -t 100 large - <value'
+}
+
 @test "a large masterless write crosses each thin link once" {
 	start_nodes 3 --mode masterless
 	write_under_locks

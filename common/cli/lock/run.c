@@ -17,6 +17,7 @@
 #include "cli/reaper.h"
 #include "cli/terminal.h"
 #include "client/autostart.h"
+#include "client/client.h"
 #include "client/open.h"
 #include "fs/flags.h"
 
@@ -38,9 +39,13 @@
 
 /* What the thread shares with the other, of which the last one frees it. */
 struct renewal {
-	pthread_mutex_t mutex;	  /* held while it asks */
-	bool over;		  /* of the two, one has ended */
-	kv *db;			  /* the thread's until `over` */
+	pthread_mutex_t mutex; /* held while it asks */
+	bool over;	       /* of the two, one has ended */
+	kv *db;		       /* the thread's until `over` */
+	/* A read that times out would take `db` away from the node that renews.
+	 */
+	kv *reader; /* or NULL */
+	const struct kv_options *where;
 	struct client_lock lock;  /* with a holder of its own */
 	_Atomic uint64_t from_ms; /* when the last good renewal was sent */
 	_Atomic bool lost;	  /* another may have the lock */
@@ -119,8 +124,29 @@ static void end_renewal(struct renewal *r)
 	last = r->over;
 	r->over = true;
 	pthread_mutex_unlock(&r->mutex);
-	if (last)
-		free(r);
+	if (!last)
+		return;
+	kv_close(r->reader);
+	free(r);
+}
+
+static bool is_cancelled(struct renewal *n)
+{
+	struct kv_options where = *n->where;
+	bool cancelled;
+
+	where.timeout_ms = (unsigned)MAX(n->lock.ttl_ms / 12, 1);
+	where.read_only = true;
+	where.create = false;
+	if (n->reader == NULL && kv_open(&n->reader, &where) != 0)
+		return false;
+	cancelled = lock_job_is_cancelled(n->reader, &n->lock);
+	/* A snapshot of a directory shows nothing later. */
+	if (client_is_embedded(n->reader)) {
+		kv_close(n->reader);
+		n->reader = NULL;
+	}
+	return cancelled;
 }
 
 /* False: nobody wants that any more. */
@@ -136,7 +162,7 @@ static bool renew_once(struct renewal *n, int *r)
 	if (*r == 0)
 		extend(n, n->lock.from_ms);
 	if (*r == 0 && n->lock.queue != NULL && !n->cancelled &&
-	    lock_job_is_cancelled(n->db, &n->lock)) {
+	    is_cancelled(n)) {
 		n->cancelled = true;
 		kill(getpid(), SIGCHLD);
 	}
@@ -179,6 +205,7 @@ static int try_to_renew(struct run *run)
 	memcpy(n->names, lock->name.data, len);
 	memcpy(n->names + len, lock->holder.data, lock->holder.len);
 	n->db = run->db;
+	n->where = run->where;
 	n->lock = *lock;
 	n->lock.name = slice_of(n->names, len);
 	n->lock.holder = slice_of(n->names + len, lock->holder.len);
