@@ -110,10 +110,11 @@ struct primary {
 	struct admin admin;
 	struct heal heal;
 	struct {
-		uint64_t look_ms;  /* when to look who has room, */
-		uint64_t yield_ms; /* and when to hand over for want of it */
-		uint64_t short_ms; /* since when too few seem to have any; 0:
-				    * they do */
+		uint64_t look_ms;   /* when to look who has room, */
+		uint64_t yield_ms;  /* and when to hand over for want of it */
+		uint64_t passed_ms; /* when it last did for one large write */
+		uint64_t short_ms;  /* since when too few seem to have any; 0:
+				     * they do */
 	} room;
 	struct primary_disk disk;
 	struct peer_clocks clocks;

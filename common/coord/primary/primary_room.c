@@ -20,6 +20,14 @@
  */
 #define SILENCE_MS 1000u
 
+/* A leader with space for small writes cannot know whether a large one fits on
+ * the others. It tries to hand over for PASSING_MS, and then not again for
+ * PASS_PAUSE_MS. A new leader refuses the write, which has then had its chance.
+ */
+constexpr uint64_t PASSING_MS = 3000;
+constexpr uint64_t PASS_PAUSE_MS = 60'000;
+constexpr uint64_t NEW_LEADER_MS = 2000;
+
 /* ---- promises that could not be written ---- */
 
 static void save_again(struct primary *p)
@@ -91,15 +99,33 @@ static bool is_short(struct primary *p, const struct rooms *rooms)
 	       p->now - p->room.short_ms >= SILENCE_MS;
 }
 
+static bool is_passing_on(const struct primary *p)
+{
+	return p->room.passed_ms > p->elected_ms &&
+	       p->now < p->room.passed_ms + PASSING_MS;
+}
+
+/* The count includes this node. */
+static bool passes_on(struct primary *p, const struct rooms *rooms)
+{
+	if (rooms->with_room == 0 || !is_majority(rooms, rooms->with_room - 1))
+		return false;
+	if (p->now >= p->elected_ms + NEW_LEADER_MS &&
+	    (p->room.passed_ms == 0 ||
+	     p->now >= p->room.passed_ms + PASS_PAUSE_MS))
+		p->room.passed_ms = p->now;
+	return is_passing_on(p);
+}
+
 bool primary_seeks_room(struct primary *p, const struct reply *reply)
 {
 	struct rooms rooms;
 
-	if (reply->code != KV_EFULL || !p->core.leads ||
-	    !store_is_short(p->store))
+	if (reply->code != KV_EFULL || !p->core.leads)
 		return false;
 	count_rooms(p, &rooms);
-	return !is_short(p, &rooms);
+	return store_is_short(p->store) ? !is_short(p, &rooms)
+					: passes_on(p, &rooms);
 }
 
 static void refuse_if_short(struct primary *p)
@@ -150,7 +176,8 @@ void primary_mind_room(struct primary *p)
 	/* The deletions that would free a full node may lie behind entries that
 	 * it has no room for. */
 	raft_prefer_snapshot(p->core.raft, store_log_outweighs(p->store));
-	if (!p->core.leads || !store_is_full(p->store, &why) ||
+	if (!p->core.leads ||
+	    (!store_is_full(p->store, &why) && !is_passing_on(p)) ||
 	    p->now < p->room.yield_ms)
 		return;
 	count_rooms(p, &rooms);

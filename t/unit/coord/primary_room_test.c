@@ -150,6 +150,51 @@ static void a_full_leader_hands_over_while_an_addition_waits(void)
 	finish();
 }
 
+static int write_large(unsigned node)
+{
+	static char value[600000];
+
+	memset(value, 'v', sizeof(value) - 1);
+	return outcome(begin_set(node, "large", value));
+}
+
+/* The first `nodes` from the leader on have space for small writes only. */
+static unsigned begin_nearly_full(unsigned nodes)
+{
+	unsigned lead;
+
+	begin_with((struct sim_options){.members = 3, .ballast = true});
+	set_many("before", 2000);
+	sim_run_ms(net, 3000);
+	lead = leader();
+	for (unsigned i = 0; i < nodes; i++)
+		fill((lead + i - 1) % 3 + 1, 400000);
+	sim_run_ms(net, 2000);
+	CHECK_INT(write_at(lead, 0), 0);
+	CHECK_INT(leader(), lead);
+	return lead;
+}
+
+static void a_leader_hands_over_for_a_write_that_only_the_others_can_take(void)
+{
+	unsigned lead = begin_nearly_full(1);
+
+	CHECK_INT(write_large(lead), 0);
+	CHECK(leader() != lead);
+	finish();
+}
+
+static void a_write_that_fits_nowhere_changes_the_leader_once(void)
+{
+	unsigned lead = begin_nearly_full(3);
+	long term = strtol(info(lead, "term"), NULL, 10);
+
+	CHECK_INT(write_large(lead), KV_EFULL);
+	CHECK_INT(write_at(lead, 1), 0);
+	CHECK_INT(strtol(info(leader(), "term"), NULL, 10), term + 1);
+	finish();
+}
+
 static void exhaust_inodes(void)
 {
 	for (unsigned node = 1; node <= 3; node++)
@@ -215,7 +260,9 @@ static void deleting_frees_inodes_while_a_node_is_down(void)
 	}
 }
 
-TEST_MAIN(T_FULL(deleting_frees_inodes_while_a_node_is_down),
+TEST_MAIN(T_FULL(a_leader_hands_over_for_a_write_that_only_the_others_can_take),
+	  T_FULL(a_write_that_fits_nowhere_changes_the_leader_once),
+	  T_FULL(deleting_frees_inodes_while_a_node_is_down),
 	  T(a_full_leader_hands_over_while_an_addition_waits),
 	  T(a_full_copy_on_write_disk_fails_no_node),
 	  T(a_sync_that_finds_no_space_fails_no_node),
