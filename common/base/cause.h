@@ -20,6 +20,7 @@ enum cause {
 	CAUSE_MAKING_ROOM, /* a refused deletion may fit soon */
 	CAUSE_NEEDS_SCAN, /* the reply limit, for a filter that a scan can serve
 			   */
+	CAUSE_NOT_ADMITTED, /* the server refuses the whole connection */
 	/* The others stay in the process. */
 	CAUSE_READ_ONLY_FS,
 	CAUSE_NO_SERVER, /* nothing listens at the address */

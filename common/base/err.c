@@ -60,6 +60,7 @@ enum cause err_cause(void)
 
 static const char *const cause_names[] = {
 	[CAUSE_NEEDS_TLS] = "needs_tls",
+	[CAUSE_NOT_ADMITTED] = "not_admitted",
 	[CAUSE_WRONG_TYPE] = "wrong_type",
 	[CAUSE_NOT_INTEGER] = "not_integer",
 	[CAUSE_LOCK_LOST] = "lock_lost",

@@ -150,14 +150,16 @@ static int timed_out(const struct candidate *c, enum stage stage)
 	return lost(c, ETIMEDOUT);
 }
 
-/* Keeps the error of the last server's attempt that got furthest. */
+/* Keeps a refusal, or else the error of the last server's attempt that got
+ * furthest. */
 static void note_failure(struct race *r, struct candidate *c, enum stage stage,
 			 int code)
 {
 	r->next_ms = 0;
-	r->over = r->over || code == KV_EPERM;
-	if (code != KV_EPERM &&
-	    (c < r->chosen || (c == r->chosen && stage < r->failed_in)))
+	r->over = r->over ||
+		  (code == KV_EPERM && err_cause() != CAUSE_NOT_ADMITTED);
+	if (code != KV_EPERM && (r->code == KV_EPERM || c < r->chosen ||
+				 (c == r->chosen && stage < r->failed_in)))
 		return;
 	r->chosen = c;
 	r->failed_in = stage;
@@ -230,20 +232,30 @@ static int begin_stage(const struct race *r, const struct candidate *c,
 	return 0;
 }
 
-/* A refusal is an answer too. */
-static int take_identity(struct cluster_identity *known,
-			 const struct candidate *c, struct slice line)
+/* A refusal is an answer too, unless the server closes the connection with it.
+ * `known` may be NULL. */
+static int take_pong(struct cluster_identity *known, const struct candidate *c,
+		     struct slice line)
 {
 	struct cluster_identity found = {0};
 	struct arena *arena = arena_new();
 	struct reply reply;
+	int code = 0;
 
 	if (arena == NULL)
 		return lost(c, ENOMEM);
-	if (json_reply_parse(arena, line, OP_INFO, 0, &reply) == 0 &&
-	    reply.code == 0)
-		identity_read(&found, &reply);
+	if (json_reply_parse(arena, line, OP_INFO, 0, &reply) == 0) {
+		if (reply.code == 0)
+			identity_read(&found, &reply);
+		else if (reply.cause == CAUSE_NOT_ADMITTED ||
+			 reply.cause == CAUSE_NEEDS_TLS)
+			code = err_cause_set(reply.cause, reply.code,
+					     "'%s': %s", c->address->text,
+					     reply.message);
+	}
 	arena_free(arena);
+	if (code != 0 || known == NULL)
+		return code;
 	if (known->id == 0)
 		*known = found;
 	if (found.id == 0 || found.id == known->id)
@@ -266,8 +278,8 @@ static int take_answer(const struct race *r, const struct candidate *c,
 	}
 	a->awaits_ping = false;
 	line.len--;
-	return r->o->cluster != NULL ? take_identity(r->o->cluster, c, line)
-				     : 0;
+	return r->o->protocol == DIAL_JSON ? take_pong(r->o->cluster, c, line)
+					   : 0;
 }
 
 static int read_answer(const struct race *r, const struct candidate *c,

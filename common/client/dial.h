@@ -51,7 +51,8 @@ struct dial_options {
  * 0, a close-on-exec connection in *s, and the server's index in *at. On
  * failure *s is SOCKET_NONE, and the error is that of the last server in the
  * order: mostly KV_EUNREACHABLE, or KV_ETIMEOUT if it accepted the connection
- * and did not answer. KV_EPERM (see token.h) from any server ends all attempts.
+ * and did not answer. KV_EPERM (see token.h) from any server ends all attempts,
+ * unless it only concerns this client's account or address.
  */
 int dial(const struct dial_options *o, struct socket *s, size_t *at);
 

@@ -805,7 +805,7 @@ static void open_accounts(struct server *server)
 	server->has_accounts = o->users_file == NULL && !o->allow_anyone &&
 			       !o->allow_local && !o->no_port;
 	if (server->has_accounts)
-		accounts_init(&server->accounts, o->dir);
+		accounts_init(&server->accounts, o->dir, o->log, o->log_arg);
 }
 
 static int open_all(struct server *server)

@@ -14,6 +14,7 @@
 #include "serve/loop/timings.h"
 #include "serve/loop/users.h"
 #include "serve/node/node.h"
+#include "serve/os/accounts.h"
 #include "tls/tls.h"
 
 #include <assert.h>
@@ -145,6 +146,10 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	at = add_number(info, at, "connections_max", hub->options.max_clients);
 	at = add_counter(info, at, "connections_accepted", counts.accepted);
 	at = add_counter(info, at, "connections_refused", counts.refused);
+	at = add_counter(info, at, "connections_denied",
+			 hub->options.accounts != NULL
+				 ? hub->options.accounts->denied
+				 : 0);
 	at = add_counter(info, at, "connections_timed_out", counts.timed_out);
 	if (hub->users != NULL)
 		at = add_counter(info, at, "wrong_tokens",

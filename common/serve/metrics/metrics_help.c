@@ -30,6 +30,7 @@ static const struct {
 	{"connections_max", "The limit of --max-clients."},
 	{"connections_accepted", "Connections accepted."},
 	{"connections_refused", "Connections refused at the limit."},
+	{"connections_denied", "Connections refused for their local account."},
 	{"connections_timed_out", "Connections closed because they stalled."},
 	{"wrong_tokens", "Failed authentications."},
 	{"certificate_ends", "When the TLS certificate expires, in Unix time."},

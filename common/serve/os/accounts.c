@@ -4,47 +4,31 @@
  */
 #include "serve/os/accounts.h"
 
-#include <grp.h>
+#include "base/clock.h"
+
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
-#define REMEDY                                                                \
+#define OPTIONS                                                               \
 	"start kv-serve with --allow-local to admit every local account, or " \
 	"with --users"
+#define SOCKET_OR_OPTIONS "use the Unix socket, as -d does, or " OPTIONS
 
-#define GROUPS_MAX 1024
-#define PASSWD_BYTES 4096u
 #define ANSWER_BYTES 1024u
 
-void accounts_init(struct accounts *a, const char *dir)
-{
-	*a = (struct accounts){
-		.netlink = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC,
-				  NETLINK_SOCK_DIAG),
-		.dir = dir != NULL ? realpath(dir, NULL) : NULL,
-	};
-	pthread_mutex_init(&a->mutex, NULL);
-}
-
-void accounts_release(struct accounts *a)
-{
-	if (a->netlink >= 0)
-		close(a->netlink);
-	free(a->dir);
-	pthread_mutex_destroy(&a->mutex);
-}
+constexpr uint64_t LOG_PAUSE_MS = 10'000;
 
 /* ---- the client's account ---- */
 
@@ -65,15 +49,9 @@ static void copy_end(const union endpoint *end, __be16 *port, __be32 host[4])
 	}
 }
 
-/* The client's socket has our ends, exchanged. */
-static bool describe_client(int fd, struct inet_diag_req_v2 *req)
+static void describe_client(union endpoint client, union endpoint server,
+			    struct inet_diag_req_v2 *req)
 {
-	union endpoint client = {0}, server = {0};
-	socklen_t client_len = sizeof(client), server_len = sizeof(server);
-
-	if (getpeername(fd, &client.any, &client_len) != 0 ||
-	    getsockname(fd, &server.any, &server_len) != 0)
-		return false;
 	*req = (struct inet_diag_req_v2){
 		.sdiag_family = (uint8_t)client.any.sa_family,
 		.sdiag_protocol = IPPROTO_TCP,
@@ -84,13 +62,13 @@ static bool describe_client(int fd, struct inet_diag_req_v2 *req)
 		req->id.idiag_if = client.v6.sin6_scope_id;
 	copy_end(&client, &req->id.idiag_sport, req->id.idiag_src);
 	copy_end(&server, &req->id.idiag_dport, req->id.idiag_dst);
-	return true;
 }
 
 /* The kernel answers before send() returns. Without a match it offers a
  * listener, and a socket that was closed has no inode and claims to be root's.
  */
-static bool find_owner(struct accounts *a, int fd, uid_t *uid)
+static bool find_owner(struct accounts *a, union endpoint client,
+		       union endpoint server, uid_t *uid)
 {
 	struct {
 		struct nlmsghdr head;
@@ -105,8 +83,7 @@ static bool find_owner(struct accounts *a, int fd, uid_t *uid)
 	} answer = {0};
 	ssize_t n = -1;
 
-	if (!describe_client(fd, &query.req))
-		return false;
+	describe_client(client, server, &query.req);
 	pthread_mutex_lock(&a->mutex);
 	query.head.nlmsg_seq = ++a->sequence;
 	if (send(a->netlink, &query, sizeof(query), 0) == sizeof(query))
@@ -121,74 +98,161 @@ static bool find_owner(struct accounts *a, int fd, uid_t *uid)
 	       answer.found.idiag_inode != 0;
 }
 
-/* ---- its permissions ---- */
-
-static bool is_in_group(uid_t uid, gid_t gid)
+/* The client's socket has our ends, exchanged. */
+struct account accounts_learn(struct accounts *a, int fd)
 {
-	char text[PASSWD_BYTES];
-	struct passwd entry, *found = NULL;
-	gid_t groups[GROUPS_MAX];
-	int n = GROUPS_MAX;
-
-	if (getpwuid_r(uid, &entry, text, sizeof(text), &found) != 0 ||
-	    found == NULL ||
-	    getgrouplist(entry.pw_name, entry.pw_gid, groups, &n) < 0)
-		return false;
-	for (int i = 0; i < n; i++)
-		if (groups[i] == gid)
-			return true;
-	return false;
-}
-
-/* `wanted` has the bits for others. Under an ACL, the mode does not say what
- * anyone but the owner may do. */
-static bool is_permitted(uid_t uid, const char *path, mode_t wanted)
-{
-	struct stat st;
-	bool for_group, for_others;
-
-	if (stat(path, &st) != 0)
-		return false;
-	if (st.st_uid == uid)
-		return (st.st_mode >> 6 & wanted) == wanted;
-	if (getxattr(path, "system.posix_acl_access", NULL, 0) > 0)
-		return false;
-	for_group = (st.st_mode >> 3 & wanted) == wanted;
-	for_others = (st.st_mode & wanted) == wanted;
-	if (for_group == for_others)
-		return for_others;
-	return is_in_group(uid, st.st_gid) ? for_group : for_others;
-}
-
-#define NO_ACCOUNT ((uid_t)-1)
-
-static bool may_open(uid_t uid, const char *dir)
-{
-	char copy[PATH_MAX], *path = copy;
-	bool permitted = dir != NULL && is_permitted(uid, dir, S_IRWXO);
-
-	/* In a directory that is open to all, only its files protect a store.
-	 */
-	if (permitted && is_permitted(NO_ACCOUNT, dir, S_IRWXO)) {
-		(void)snprintf(copy, sizeof(copy), "%s/lock", dir);
-		permitted = is_permitted(uid, copy, S_IROTH | S_IWOTH);
-	}
-	if (permitted)
-		(void)snprintf(copy, sizeof(copy), "%s", dir);
-	while (permitted && strcmp(path, "/") != 0) {
-		path = dirname(path);
-		permitted = is_permitted(uid, path, S_IXOTH);
-	}
-	return permitted;
-}
-
-const char *accounts_refuse(struct accounts *a, int fd)
-{
+	union endpoint client = {0}, server = {0};
+	socklen_t client_len = sizeof(client), server_len = sizeof(server);
 	uid_t uid;
 
-	if (!find_owner(a, fd, &uid))
-		return "cannot determine the account of this client: " REMEDY;
-	if (uid == 0 || uid == geteuid() || may_open(uid, a->dir))
+	if (getpeername(fd, &client.any, &client_len) != 0 ||
+	    getsockname(fd, &server.any, &server_len) != 0 ||
+	    !find_owner(a, client, server, &uid))
+		return (struct account){ACCOUNT_CLOSED, NO_ACCOUNT};
+	return uid != a->unmapped.uid
+		       ? (struct account){ACCOUNT_KNOWN, uid}
+		       : (struct account){ACCOUNT_UNMAPPED, NO_ACCOUNT};
+}
+
+/* It asks about a socket of its own. Without one, there is nothing to say. */
+static bool can_learn(struct accounts *a)
+{
+	union endpoint own = {
+		.v4 = {AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}}};
+	const union endpoint none = {.v4.sin_family = AF_INET};
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	socklen_t len = sizeof(own.v4);
+	bool can;
+	uid_t uid;
+
+	if (fd < 0)
+		return true;
+	can = bind(fd, &own.any, len) != 0 || listen(fd, 0) != 0 ||
+	      getsockname(fd, &own.any, &len) != 0 ||
+	      find_owner(a, own, none, &uid);
+	close(fd);
+	return can;
+}
+
+void accounts_init(struct accounts *a, const char *dir,
+		   void (*log)(void *arg, const char *line), void *log_arg)
+{
+	*a = (struct accounts){
+		.netlink = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC,
+				  NETLINK_SOCK_DIAG),
+		.dir = dir != NULL ? realpath(dir, NULL) : NULL,
+		.unmapped = unmapped_ids_read(),
+		.log = log,
+		.log_arg = log_arg,
+	};
+	pthread_mutex_init(&a->mutex, NULL);
+	if (log == NULL)
+		return;
+	if (!can_learn(a))
+		log(log_arg,
+		    "this system does not report the accounts of TCP "
+		    "clients, so the port refuses them: " SOCKET_OR_OPTIONS);
+	else if (geteuid() == a->unmapped.uid)
+		log(log_arg,
+		    "in this user namespace, the server's account looks "
+		    "like all unmapped ones, so the port refuses "
+		    "it: " SOCKET_OR_OPTIONS);
+}
+
+void accounts_release(struct accounts *a)
+{
+	if (a->netlink >= 0)
+		close(a->netlink);
+	free(a->dir);
+	pthread_mutex_destroy(&a->mutex);
+}
+
+/* ---- its permissions ---- */
+
+static enum permission may_open(const struct accounts *a, uid_t uid)
+{
+	char copy[PATH_MAX], *path = copy;
+	enum permission least, next;
+
+	if (a->dir == NULL)
+		return PERMISSION_DENIED;
+	least = permission_of(uid, a->dir, S_IRWXO, a->unmapped);
+	/* In a directory that is open to all, only its files protect a store.
+	 */
+	if (least == PERMISSION_GRANTED &&
+	    permission_of(NO_ACCOUNT, a->dir, S_IRWXO, a->unmapped) ==
+		    PERMISSION_GRANTED) {
+		(void)snprintf(copy, sizeof(copy), "%s/lock", a->dir);
+		least = permission_of(uid, copy, S_IROTH | S_IWOTH,
+				      a->unmapped);
+	}
+	(void)snprintf(copy, sizeof(copy), "%s", a->dir);
+	while (least != PERMISSION_DENIED && strcmp(path, "/") != 0) {
+		path = dirname(path);
+		next = permission_of(uid, path, S_IXOTH, a->unmapped);
+		least = MIN(least, next);
+	}
+	return least;
+}
+
+static const char *judge(const struct accounts *a, struct account client)
+{
+	enum permission permission;
+
+	if (client.state == ACCOUNT_KNOWN &&
+	    (client.uid == 0 || client.uid == geteuid()))
 		return NULL;
-	return "this account may not write to the store's directory: " REMEDY;
+	permission = may_open(a, client.uid);
+	if (permission == PERMISSION_GRANTED)
+		return NULL;
+	if (client.state == ACCOUNT_CLOSED)
+		return "cannot determine the account of this client, which may "
+		       "have closed its socket: wait for the "
+		       "reply, " SOCKET_OR_OPTIONS;
+	if (client.state == ACCOUNT_UNMAPPED)
+		return "cannot determine the account of this client in the "
+		       "server's user namespace: " SOCKET_OR_OPTIONS;
+	if (permission == PERMISSION_UNKNOWN)
+		return "cannot tell whether this account may write to the "
+		       "store's directory, because the user database does not "
+		       "have it in a group that may: " SOCKET_OR_OPTIONS;
+	return "this account may not write to the store's directory: " OPTIONS;
+}
+
+static void log_refusal(struct accounts *a, struct account client,
+			const char *why)
+{
+	const uint64_t now = clock_monotonic_ms(), denied = ++a->denied;
+	char line[512], who[32] = "a client", others[64] = "";
+	uint64_t unlogged = 0;
+	bool is_due;
+
+	pthread_mutex_lock(&a->mutex);
+	is_due = a->logged == 0 || now >= a->logged_ms + LOG_PAUSE_MS;
+	if (is_due) {
+		unlogged = denied - MIN(denied, a->logged + 1);
+		a->logged = denied;
+		a->logged_ms = now;
+	}
+	pthread_mutex_unlock(&a->mutex);
+	if (!is_due || a->log == NULL)
+		return;
+	if (client.state == ACCOUNT_KNOWN)
+		(void)snprintf(who, sizeof(who), "user ID %u", client.uid);
+	if (unlogged != 0)
+		(void)snprintf(others, sizeof(others),
+			       ", after %" PRIu64 " that were not logged",
+			       unlogged);
+	(void)snprintf(line, sizeof(line), "refused the requests of %s%s: %s",
+		       who, others, why);
+	a->log(a->log_arg, line);
+}
+
+const char *accounts_refuse(struct accounts *a, struct account client)
+{
+	const char *why = judge(a, client);
+
+	if (why != NULL)
+		log_refusal(a, client, why);
+	return why;
 }

@@ -647,7 +647,7 @@ static bool choose_protocol(struct session *s, struct slice *input)
 	if (s->transport.origin == TRANSPORT_REMOTE && !p->protocol->framed)
 		why = hub_refuses_far(s->hub, s->transport.tls != NULL);
 	cause = why != NULL && !s->hub->options.only_near ? CAUSE_NEEDS_TLS
-							  : CAUSE_NONE;
+							  : CAUSE_NOT_ADMITTED;
 	if (s->transport.origin == TRANSPORT_LOCAL && !p->protocol->framed &&
 	    s->hub->options.accounts != NULL) {
 		/* Probes and metrics reveal no keys. */
@@ -656,7 +656,7 @@ static bool choose_protocol(struct session *s, struct slice *input)
 
 		if (http == HTTP_NO)
 			why = accounts_refuse(s->hub->options.accounts,
-					      s->transport.fd);
+					      s->account);
 		else
 			p->protocol = http == HTTP_YES ? &protocol_http : NULL;
 		if (p->protocol == NULL)

@@ -18,6 +18,7 @@
 
 #include "serve/loop/hub.h"
 #include "serve/loop/users.h"
+#include "serve/os/accounts.h"
 #include "serve/session/pipeline.h"
 #include "serve/session/quota.h"
 #include "serve/session/transport.h"
@@ -54,6 +55,7 @@ struct session {
 	struct quota quota;
 	struct hub *hub;
 	uint64_t id;
+	struct account account; /* if hub_options.accounts has to admit it */
 	enum session_state state;
 	bool doomed;		   /* somebody wants it closed */
 	struct follower *follower; /* it follows; or NULL */

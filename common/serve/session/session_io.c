@@ -529,6 +529,10 @@ static void begin(struct session *s, bool failed)
 		transport_connected(&s->transport, hub->place.socket);
 		s->login.is_near = s->transport.origin != TRANSPORT_REMOTE;
 		s->login.from = s->transport.ends;
+		if (s->transport.origin == TRANSPORT_LOCAL &&
+		    hub->options.accounts != NULL)
+			s->account = accounts_learn(hub->options.accounts,
+						    s->transport.fd);
 	}
 	hub_enter(hub);
 	s->id = ++hub->threads->next_id;

@@ -58,22 +58,60 @@ is_admitted() {
 	run ! is_admitted
 }
 
-@test "the mask of an ACL is not taken for the group's permissions" {
+# set_acl PATH USER GROUP MASK - the permissions of nobody, of its group and of the
+# mask; "-" for no entry. The owner has all, and the others none.
+set_acl() {
+	python3 - "$@" <<-'END'
+		import os, struct, sys
+		path, user, group, mask = sys.argv[1:]
+		acl = ((1, 7, -1), (2, 7, 4242), (2, user, 65534), (4, 0, -1),
+		       (8, group, 65534), (16, mask, -1), (32, 0, -1))
+		os.setxattr(path, 'system.posix_acl_access', struct.pack('<I', 2) + b''.join(
+		    struct.pack('<HHi', tag, int(bits), id) for tag, bits, id in acl if bits != '-'))
+	END
+}
+
+# bats test_tags=full
+@test "under any ACL, the port admits whom the kernel admits" {
 	others_exist
 	start_server
-	chgrp 65534 s
-	chmod 770 s
+	set_acl s - - 7 || skip "the file system has no ACLs"
+	for acl in {-,5,7}' '{-,5,7}' '{5,7}; do
+		# shellcheck disable=SC2086 # three words
+		set_acl s $acl
+		as_nobody test -r s -a -w s -a -x s && kernel=yes || kernel=no
+		is_admitted && server_says=yes || server_says=no
+		assert_equal "$acl: $server_says" "$acl: $kernel"
+	done
+	set_acl s 7 - 7
+	set_acl . - 1 7
 	is_admitted
-	# u::rwx,u:4242:rwx,g::-,m::rwx,o::-
-	python3 - <<-'END' || skip "the file system has no ACLs"
-		import os, struct
-		acl = (1, 7, -1), (2, 7, 4242), (4, 0, -1), (16, 7, -1), (32, 0, -1)
-		entries = b''.join(struct.pack('<HHi', *entry) for entry in acl)
-		os.setxattr('s', 'system.posix_acl_access', struct.pack('<I', 2) + entries)
-	END
-	assert_equal "$(stat -c %a s)" 770
-	run ! as_nobody ls s
-	assert_regex "$(ask "$port" PING)" --allow-local
+	set_acl . 0 1 7
+	run ! is_admitted
+}
+
+@test "a refusal says when a group may be missing, and is counted and logged" {
+	others_exist
+	start_server
+	chmod 770 s
+	assert_regex "$(ask "$port" PING)" 'cannot tell whether.*Unix socket.*--allow-local'
+	chmod 700 s
+	assert_regex "$(ask "$port" PING)" 'may not write'
+	assert_equal "$(server_info connections_denied)" 2
+	assert_equal "$(cat ./*log | grep -c 'refused the requests of user ID 65534: cannot tell')" 1
+	run ! grep -q 'may not write' ./*log
+}
+
+# bats test_tags=full
+@test "in a user namespace, unmapped accounts are not taken for the server's" {
+	others_exist
+	unshare --user --map-user=65534 --map-group=65534 true || skip 'no user namespaces'
+	unshare --user --map-user=65534 --map-group=65534 kv-serve -b -d s --port 0 2>said 3>&-
+	servers+=("$(head -n 1 s/lock)")
+	port=$(sed -n 's/.*127.0.0.1:\([0-9]*\).*/\1/p' said)
+	assert_regex "$(ask "$port" PING)" 'user namespace.*Unix socket'
+	grep "the server's account looks like all unmapped ones" said s/kv-serve.log
+	kv-set -d s a 1
 }
 
 @test "--allow-local and --allow-anyone admit every account" {
@@ -92,6 +130,28 @@ is_admitted() {
 	as_nobody bash -c 'echo "SET a 1" >"/dev/tcp/127.0.0.1/$1"' bash "$port"
 	kill -CONT "$server"
 	run -1 kv-get -a "127.0.0.1:$port" a
+	eventually grep -q 'refused the requests of a client.*wait for the reply' ./*log
+}
+
+has_accepted() { [ "$(server_info connections)" -gt 1 ]; }
+
+# bats test_tags=full
+@test "a client that closes at once is served if its account is known, or all are admitted" {
+	others_exist
+	start_server
+	exec 4<>"/dev/tcp/127.0.0.1/$port"
+	eventually has_accepted
+	kill -STOP "$server"
+	echo 'SET a 1' >&4
+	exec 4>&-
+	kill -CONT "$server"
+	eventually kv-get a
+	chmod 777 s
+	chmod 666 s/lock
+	kill -STOP "$server"
+	echo 'SET b 1' >"/dev/tcp/127.0.0.1/$port"
+	kill -CONT "$server"
+	eventually kv-get b
 }
 
 @test "the owner is recognised over IPv6, and over IPv4 at a dual-stack socket" {
@@ -106,6 +166,11 @@ is_admitted() {
 	others_exist
 	kv_setup
 	assert_regex "$(ask "${KV_ADDR##*:}" PING)" --allow-local
+	cp "$(command -v kv-get)" "$(command -v kv-set)" .
+	run -77 as_nobody ./kv-get a
+	assert_output --partial --allow-local
+	run -77 as_nobody ./kv-set a 1
+	run -77 as_nobody ./kv-set -a "127.0.0.1:1,$KV_ADDR,127.0.0.1:1" a 1
 }
 
 # mode DIRECTORY UMASK - the modes of the files that a write and a lock create.
