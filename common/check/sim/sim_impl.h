@@ -167,6 +167,7 @@ struct sim_net {
 	struct sim_op *ops;
 	struct arena *arena;
 	uint64_t steps, hash, bytes_sent;
+	uint64_t wakeups;   /* the steps in which a node was due by itself */
 	uint64_t data_sent; /* of those, in writes of at least a packet */
 	/* Checks */
 	struct sim_entry *committed; /* [index - 1] */

@@ -226,6 +226,7 @@ static void step(struct sim_net *net, uint64_t until_us)
 		net->now_us = due_us;
 		net->steps++;
 		if (node != NULL) {
+			net->wakeups++;
 			sim_mark(net, 0, node->number);
 			node->dirty = true;
 		} else {

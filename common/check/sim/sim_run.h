@@ -62,6 +62,7 @@ struct sim_run_report {
 	uint64_t trace_hash;
 	unsigned members;
 	uint64_t steps, virtual_ms;
+	uint64_t wakeups; /* the steps that delivered no message */
 	uint64_t operations, acked, unknown, refused;
 	uint64_t crashes, stops, pauses, cuts, disk_faults, wipes, damages,
 		restores, orders;

@@ -18,8 +18,9 @@
 #define SEEDS (test_is_quick() ? 6u : 2000u)
 #endif
 
-/* A run has about one event a millisecond, and a busy loop has eighty. */
-#define STEPS_PER_MS_MAX 20u
+/* A busy loop wakes a node eighty times a millisecond. Messages do not count,
+ * because some runs send their entries in pieces of a few bytes. */
+#define WAKEUPS_PER_MS_MAX 20u
 
 static uint64_t number_from(const char *name, uint64_t otherwise)
 {
@@ -36,7 +37,7 @@ static bool breaks(const struct sim_run_options *options)
 
 	CHECK_INT(sim_run(options, &report), 0);
 	if (report.broken[0] == '\0' &&
-	    report.steps > STEPS_PER_MS_MAX * report.virtual_ms)
+	    report.wakeups > WAKEUPS_PER_MS_MAX * report.virtual_ms)
 		snprintf(report.broken, sizeof(report.broken), "a node spins");
 	broken = report.broken[0] != '\0';
 	if (broken)
