@@ -60,8 +60,7 @@ struct replica_events {
 			       void (*done)(void *job), void *job);
 	/* The machine's wall clock, in ms since 1970. */
 	uint64_t (*wall_ms)(void *arg);
-	/* See clock_follow(). NULL for the Raft group of a masterless cluster,
-	 * which asks a quorum's clocks about each expiry. */
+	/* See clock_follow(). */
 	void (*follow_clock)(int64_t origin_ms, uint64_t doubt_ms);
 	/* A sentence for the server's log. */
 	void (*log)(void *arg, const char *line);

@@ -3,13 +3,16 @@
  */
 #include "check/sim/sim_run_impl.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "check/sim/sim_documents.h"
+#include "check/sim/sim_impl.h"
 #include "search/search.h"
 #include "store/log/store_log.h"
 #include "store/register.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #define PIECE_BYTES 8u
 #define SNAPSHOT_PIECE_BYTES 256u /* a transfer takes many round trips */
@@ -123,6 +126,26 @@ static bool all_agree(struct sim_net *net, void *arg)
 			return false;
 	}
 	return true;
+}
+
+/* Each member keeps the majority's time, so two differ by twice the tolerance
+ * at most, and by what their measurements missed. */
+static bool times_agree(struct sim_net *net, void *arg)
+{
+	constexpr uint64_t MEASURING_MS = 500;
+	const struct sim_run *run = arg;
+	const unsigned leader = sim_leader(net);
+	uint64_t earliest = UINT64_MAX, latest = 0;
+
+	if (leader == 0)
+		return false;
+	for (unsigned i = 1; i <= run->nodes; i++) {
+		if (sim_member(net, leader, i) == NULL)
+			continue;
+		earliest = MIN(earliest, sim_server_ms(&net->nodes[i]));
+		latest = MAX(latest, sim_server_ms(&net->nodes[i]));
+	}
+	return latest <= earliest + 2 * CLOCK_TOLERANCE_MS + MEASURING_MS;
 }
 
 /* Of a masterless cluster: each key is the same everywhere, and what was
@@ -321,8 +344,10 @@ static int come_to_rest(struct sim_run *run)
 	sim_await(run, subkeys_are_collected, "subkeys were not deleted");
 	sim_await(run, backup_is_current, "the change stream did not catch up");
 	sim_documents_finish(run);
-	if (!run->solo)
+	if (!run->solo) {
+		sim_await(run, times_agree, "the members kept different times");
 		sim_await(run, all_agree, "the members did not agree");
+	}
 	if (run->masterless)
 		sim_await(run, all_is_swept,
 			  "the members' data did not converge");
@@ -337,6 +362,7 @@ static void take_report(struct sim_run *run)
 	const char *broken = sim_broken(run->net);
 
 	report->steps = sim_steps(run->net);
+	report->wakeups = run->net->wakeups;
 	report->virtual_ms = sim_now_us(run->net) / 1000;
 	report->trace_hash = sim_trace_hash(run->net);
 	if (broken != NULL)

@@ -200,6 +200,17 @@ enum health_state primary_health(const struct primary *p);
 /* Adds member_states, cluster_size, failures_tolerated and a few more. */
 struct info_lines;
 void primary_add_health(struct primary *p, struct info_lines *l);
+/* Adds by at least how much this node's clock is ahead of the leader's, unless
+ * it leads or does not know. */
+void primary_add_clock(struct primary *p, struct info_lines *l);
+
+/* How this node's clock compares with the majority's; see primary_clock.h. */
+enum clock_standing : uint8_t {
+	CLOCK_UNCHECKED,
+	CLOCK_AGREES,
+	CLOCK_OVERRULED,
+};
+enum clock_standing primary_clock_standing(const struct primary *p);
 
 /* The members in force, as far as this node knows: none while it joins. */
 const struct members *primary_members(const struct primary *p);

@@ -4,6 +4,7 @@
 #include "coord/primary/primary_impl.h"
 
 #include "base/clock.h"
+#include "coord/info_lines.h"
 
 #include <assert.h>
 #include <bsd/string.h>
@@ -140,16 +141,14 @@ static void follow_majority(struct primary *p)
 
 	if (doubt_ms == 0 && are_precise(&p->clocks))
 		p->clocks.settled_ms = origin;
-	if (p->events.follow_clock != NULL) {
-		p->events.follow_clock(origin, doubt_ms);
-		if (doubt_ms != 0 && !p->clocks.is_in_doubt)
-			primary_say(p,
-				    "the known clocks differ by %.1f s, which "
-				    "is added to new TTLs; synchronise the "
-				    "clocks",
-				    (double)doubt_ms / 1000);
-		p->clocks.is_in_doubt = doubt_ms != 0;
-	}
+	p->events.follow_clock(origin, doubt_ms);
+	if (doubt_ms != 0 && !p->clocks.is_in_doubt)
+		primary_say(p,
+			    "the known clocks differ by %.1f s, which is added "
+			    "to new TTLs; synchronise the clocks",
+			    (double)doubt_ms / 1000);
+	p->clocks.is_in_doubt = doubt_ms != 0;
+	p->clocks.has_time |= origin != 0 || primary_members(p)->n == 1;
 	if (is_wrong && !p->clocks.is_wrong)
 		primary_say(p,
 			    "this node's clock is %.1f s %s the time of the "
@@ -157,6 +156,15 @@ static void follow_majority(struct primary *p)
 			    (double)llabs(ahead) / 1000,
 			    ahead < 0 ? "behind" : "ahead of");
 	p->clocks.is_wrong = is_wrong;
+}
+
+static bool has_one_voter(const struct members *list)
+{
+	unsigned voters = 0;
+
+	for (unsigned i = 0; i < list->n; i++)
+		voters += list->list[i].voter;
+	return voters == 1;
 }
 
 void primary_mind_clocks(struct primary *p)
@@ -183,8 +191,17 @@ void primary_mind_clocks(struct primary *p)
 		if (has_stepped || p->now >= c->ask_ms)
 			ask(p, m, c);
 	}
-	if (peers->n < 2)
+	/* Then it needs no answer to know the time. */
+	if (peers->n < 2 || has_one_voter(primary_members(p)))
 		follow_majority(p);
+}
+
+enum clock_standing primary_clock_standing(const struct primary *p)
+{
+	if (!p->clocks.has_time)
+		return CLOCK_UNCHECKED;
+	return p->clocks.is_wrong || p->clocks.is_in_doubt ? CLOCK_OVERRULED
+							   : CLOCK_AGREES;
 }
 
 void primary_clock_met(struct primary *p, const char *name)
@@ -252,7 +269,7 @@ bool primary_awaits_clock(struct primary *p, const struct raft_message *m)
 
 	if (m->kind != RAFT_VOTE_REPLY && m->kind != RAFT_PREVOTE_REPLY)
 		return false;
-	if (p->events.follow_clock == NULL || from == NULL)
+	if (from == NULL)
 		return false;
 	c = clock_of(p, from);
 	if (!c->is_known)
@@ -276,7 +293,7 @@ const struct member *primary_clock_heir(struct primary *p)
 	return members_find(primary_members(p), p->clocks.voter);
 }
 
-bool primary_clock_ahead(struct primary *p, int64_t *ms)
+void primary_add_clock(struct primary *p, struct info_lines *l)
 {
 	const struct member *leader =
 		members_find(primary_peers(p), p->core.leader);
@@ -285,8 +302,8 @@ bool primary_clock_ahead(struct primary *p, int64_t *ms)
 	int64_t ahead;
 
 	if (p->core.leads || c == NULL || !c->is_known)
-		return false;
+		return;
 	ahead = p->clocks.own_origin_ms - c->origin_ms;
-	*ms = ahead - MAX(MIN(ahead, c->doubt_ms + 1), -c->doubt_ms - 1);
-	return true;
+	ahead -= MAX(MIN(ahead, c->doubt_ms + 1), -c->doubt_ms - 1);
+	info_add_signed(l, "clock_ahead_ms", ahead);
 }

@@ -33,6 +33,7 @@ struct peer_clocks {
 	uint64_t handover_term; /* for which it was last told to stand */
 	uint64_t due_ms;	/* of primary_mind_clocks() */
 	uint64_t eager_ms;	/* until then it is due in every iteration */
+	bool has_time;		/* it has learnt the majority's */
 	bool is_wrong;		/* this node's, as the log has said */
 	bool is_in_doubt;	/* likewise */
 };
@@ -54,9 +55,5 @@ void primary_clock_note_election(struct primary *p,
 /* To whom a node that has just been elected should hand over; or NULL. One that
  * was handed the leadership keeps it. */
 const struct member *primary_clock_heir(struct primary *p);
-
-/* By at least how much this node's clock is ahead of the leader's. False: it
- * leads, or does not know. */
-bool primary_clock_ahead(struct primary *p, int64_t *ms);
 
 #endif

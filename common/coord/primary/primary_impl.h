@@ -36,6 +36,7 @@
 #include "coord/primary/primary_admin.h"
 #include "coord/primary/primary_clock.h"
 #include "coord/primary/primary_core.h"
+#include "coord/primary/primary_cramped.h"
 #include "coord/primary/primary_handshake.h"
 #include "coord/primary/primary_heal.h"
 #include "coord/primary/primary_members.h"
@@ -116,6 +117,7 @@ struct primary {
 		uint64_t short_ms;  /* since when too few seem to have any; 0:
 				     * they do */
 	} room;
+	struct cramped cramped;
 	struct primary_disk disk;
 	struct peer_clocks clocks;
 	struct health_reports health;

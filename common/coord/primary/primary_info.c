@@ -306,8 +306,6 @@ static bool is_synchronised(const struct primary *p)
 
 static void add_log(struct primary *p, struct info_lines *l)
 {
-	int64_t ahead_ms;
-
 	info_add_number(l, "last_index", store_appended(p->store));
 	info_add_number(l, "commit_index",
 			p->core.commit_to > p->core.heard_commit ||
@@ -323,8 +321,7 @@ static void add_log(struct primary *p, struct info_lines *l)
 	info_add_number(l, "incoming_bytes",
 			p->fetch.bytes + p->pieces.stage.bytes.len +
 				p->replica.partial_bytes);
-	if (primary_clock_ahead(p, &ahead_ms))
-		info_add_signed(l, "clock_ahead_ms", ahead_ms);
+	primary_add_clock(p, l);
 }
 
 static void add_lines(struct primary *p, struct info_lines *l)
@@ -352,6 +349,7 @@ static void add_lines(struct primary *p, struct info_lines *l)
 	info_add_number(l, "long_transactions",
 			p->replica.coord.exec.long_txns.count);
 	info_add_number(l, "synchronised", is_synchronised(p));
+	primary_add_obstacle(p, l);
 	primary_add_health(p, l);
 }
 

@@ -2,12 +2,14 @@
  * quorum_expiry.c - deletes expired keys, on the node that leads the members.
  *
  * A read of an expired key has a majority store its tombstone (quorum_ask.c).
- * So this node reads the keys that are due by its clock, in the order of the
+ * So this node reads the keys that are due by its time, in the order of the
  * expiry index: one operation per event-loop iteration, several in flight. An
  * operation grows with the keys that were given a TTL since the one before, so
  * expiry keeps up however many writes an iteration takes.
  */
 #include "coord/quorum/quorum_impl.h"
+
+#include "base/clock.h"
 
 #include <sys/param.h>
 
@@ -68,8 +70,8 @@ void quorum_expiry_turn(struct quorum *q)
 		return;
 	g.op = quorum_op_new(q);
 	if (g.op != NULL)
-		store_register_due(q->store, q->events.wall_ms(q->events.arg),
-				   &e->cursor, add_key, &g);
+		store_register_due(q->store, clock_wall_ms(), &e->cursor,
+				   add_key, &g);
 	if (g.op == NULL || e->cursor.len == 0)
 		e->next_ms = q->now + REST_MS;
 	if (g.op == NULL)

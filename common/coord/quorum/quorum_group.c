@@ -30,8 +30,6 @@ static int open_store(struct quorum *q)
 	uint64_t bytes = q->options.group_log_bytes;
 	const struct store_options options = {
 		.fs = q->options.fs,
-		.now_ms = on_wall_ms,
-		.now_arg = q,
 		.create = true,
 		.replicated = true,
 		.segment_min = bytes != 0 ? bytes : SEGMENT_MIN,
@@ -218,6 +216,7 @@ int quorum_group_open(struct quorum *q)
 		.replace_store = on_replace_store,
 		.start_side_job = on_start_side_job,
 		.wall_ms = on_wall_ms,
+		.follow_clock = q->events.follow_clock,
 		.log = on_log,
 		.arg = q,
 	};

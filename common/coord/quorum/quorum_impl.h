@@ -154,6 +154,8 @@ struct quorum_op {
 	unsigned checked; /* members whose coverage is in op.kept */
 	/* What it writes, and then replies */
 	bool writes;
+	bool has_deadline; /* one of the changes */
+	bool is_untimed;   /* it arrived before the majority's time was known */
 	size_t write_bytes; /* its part of requests.write_bytes */
 	uint64_t seen;	    /* a majority had no higher tag; 0: not asked yet */
 	uint64_t tag;

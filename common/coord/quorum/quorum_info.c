@@ -148,6 +148,7 @@ void quorum_reply_info(struct quorum *q, const struct request *req,
 	info_add_number(&l, "synchronised",
 			quorum_is_voter(&q->group) && !quorum_is_lost(q) &&
 				!primary_is_removed(q->group.primary));
+	primary_add_clock(q->group.primary, &l);
 	primary_add_health(q->group.primary, &l);
 	info_reply(&l, req, reply, fn, arg);
 }

@@ -456,6 +456,8 @@ static void start(struct quorum *q, const struct request *req,
 		return;
 	}
 	op->task = (struct task){.fn = fn, .arg = arg};
+	op->is_untimed =
+		primary_clock_standing(q->group.primary) == CLOCK_UNCHECKED;
 	if (req->once.client.len != 0)
 		op->client = XXH3_64bits(req->once.client.data,
 					 req->once.client.len);

@@ -98,6 +98,16 @@ static bool awaits_room(struct quorum *q, const struct quorum_op *op)
 	return false;
 }
 
+/* A deadline that was computed from this node's own clock is valid only if the
+ * majority turns out to agree with that clock. */
+static enum clock_standing judge_deadlines(const struct quorum *q,
+					   const struct quorum_op *op)
+{
+	return op->has_deadline && op->is_untimed
+		       ? primary_clock_standing(q->group.primary)
+		       : CLOCK_AGREES;
+}
+
 void quorum_give_tags(struct quorum *q)
 {
 	struct quorum_op *op;
@@ -111,6 +121,12 @@ void quorum_give_tags(struct quorum *q)
 				     quorum_verifies_ms(op->item_bytes) +
 				     quorum_grace_ms(q))
 			quorum_fail_reach(q, op);
+		else if (judge_deadlines(q, op) == CLOCK_UNCHECKED)
+			return;
+		else if (judge_deadlines(q, op) == CLOCK_OVERRULED)
+			quorum_fail(q, op, KV_EUNAVAILABLE,
+				    "this node has only now learnt the "
+				    "cluster's time: try again");
 		else if (awaits_room(q, op))
 			fail_for_now(q, op);
 		else if (quorum_pack_is_large(q, buf_slice(&op->pack)))

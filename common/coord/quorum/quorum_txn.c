@@ -267,6 +267,7 @@ static int do_commit(struct txn *t, const struct request *req,
 		struct change c = t->writes.list[i];
 
 		c.tag = 1; /* until it gets one */
+		x->op->has_deadline |= c.expires_ms != 0;
 		if (key_can_exist(c.key))
 			quorum_put_change(&pack, &c);
 		r = coroutine_spend(1 + change_bytes(&c) / PACE_UNIT_BYTES);
@@ -281,9 +282,8 @@ static int do_commit(struct txn *t, const struct request *req,
 
 static uint64_t do_now(struct txn *t)
 {
-	struct quorum *q = txn_of(t)->q;
-
-	return q->events.wall_ms(q->events.arg);
+	(void)t;
+	return clock_wall_ms();
 }
 
 /* These are about a node, not the keys of the cluster. */
@@ -362,7 +362,8 @@ static struct pages *need_pages(struct quorum_txn *x, const struct range *range,
 static void do_seek(struct txn *t, const struct range *range,
 		    struct slice after)
 {
-	static const struct txn_cursor_ops ops = {do_next, do_item, NULL};
+	static const struct txn_cursor_ops ops = {.next = do_next,
+						  .item = do_item};
 	struct pages *p = need_pages(txn_of(t), range, after, false);
 
 	t->cursor = (struct txn_cursor){.ops = &ops,

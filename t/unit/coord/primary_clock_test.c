@@ -81,6 +81,40 @@ static void one_wrong_clock_changes_no_lifetime(void)
 	}
 }
 
+/* At once after its start, a node may not have heard the other clocks. */
+static void one_wrong_masterless_clock_changes_no_lifetime(void)
+{
+	for (unsigned seed = 0; seed < 8; seed++) {
+		struct change c = {.key = slice_str("after"),
+				   .value = slice_str("1")};
+		const struct request req = {
+			.op = OP_SET, .changes = &c, .nchanges = 1};
+		unsigned wrong, refusals = 0;
+		uint64_t began_us;
+
+		begin_with((struct sim_options){
+			.members = 3, .masterless = true, .seed = seed + 1});
+		wrong = seed & 1 ? leader() : follower();
+		sim_run_ms(net, 3000);
+		began_us = sim_now_us(net);
+		set_expiring(wrong, "before");
+		sim_skew(net, wrong, seed & 2 ? 2 * HOUR_MS : -2 * HOUR_MS);
+		if (seed & 4)
+			restart(wrong);
+		do
+			c.expires_ms = sim_wall_ms(&net->nodes[wrong]) + TTL_MS;
+		while (sim_call(net, wrong, &req, 3000)->code != 0 &&
+		       ++refusals < 3);
+		CHECK(refusals <= (seed & 4 ? 1 : 0));
+		sim_run_ms(net, 2000);
+		CHECK(llabs(strtoll(info(wrong == leader() ? follower() : wrong,
+					 "clock_ahead_ms"),
+				    NULL, 10)) > HOUR_MS);
+		check_lifetimes(began_us);
+		finish();
+	}
+}
+
 /* The third node is down, and neither has ever heard its clock. */
 static void the_log_decides_between_two_clocks(void)
 {
@@ -308,6 +342,7 @@ static void a_slow_answer_settles_no_time(void)
 }
 
 TEST_MAIN(T_FULL(one_wrong_clock_changes_no_lifetime),
+	  T_FULL(one_wrong_masterless_clock_changes_no_lifetime),
 	  T(the_log_decides_between_two_clocks),
 	  T(a_clock_that_stood_still_shortens_no_ttl),
 	  T(a_clock_that_leaves_an_agreement_is_wrong),
