@@ -58,6 +58,8 @@ static void take_texts(struct node_status *node, const struct info_line *line)
 		 MEMBER_NAME_MAX + 1},
 		{"state", offsetof(struct node_status, condition),
 		 STATUS_CONDITION_MAX},
+		{"repair_obstacle", offsetof(struct node_status, obstacle),
+		 STATUS_OBSTACLE_MAX},
 		{"reaches", offsetof(struct node_status, reaches),
 		 STATUS_REACHES_MAX},
 		{"program_version", offsetof(struct node_status, release),

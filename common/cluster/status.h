@@ -30,6 +30,7 @@ enum node_state {
 #define STATUS_ROLE_MAX 16
 #define STATUS_CONDITION_MAX 64
 #define STATUS_REACHES_MAX 128
+#define STATUS_OBSTACLE_MAX 160u
 #define STATUS_RELEASE_MAX 16
 #define STATUS_ID_MAX 17
 
@@ -49,6 +50,7 @@ struct node_status {
 	char leader[MEMBER_NAME_MAX + 1]; /* whom it follows; "" none */
 	enum health_state health;
 	char condition[STATUS_CONDITION_MAX]; /* that, in its own words */
+	char obstacle[STATUS_OBSTACLE_MAX];   /* to a repair, if it leads */
 	char release[STATUS_RELEASE_MAX];     /* "0.2.0" */
 	char id[STATUS_ID_MAX];		      /* changes when it is erased */
 	uint64_t live_bytes, incoming_bytes, swept;

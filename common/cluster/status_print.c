@@ -306,6 +306,8 @@ static void write_summary(const struct cluster_status *status, struct buf *out)
 		if (status_print_copy(status, &status->nodes[i], out))
 			buf_append_char(out, '\n');
 	}
+	if (leader != NULL && leader->obstacle[0] != '\0')
+		buf_printf(out, "%s\n", leader->obstacle);
 	status_others(status, out);
 	write_unasked(status, out);
 	if (status->split[0] != NULL)

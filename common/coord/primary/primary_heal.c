@@ -592,20 +592,6 @@ static bool can_go_on_without(const struct primary *p, uint64_t id)
 	return active > voters / 2;
 }
 
-/* A node whose store is sound is erased only if that lets it catch up. */
-static bool gains_by_erasure(const struct primary *p, const struct frame *f)
-{
-	struct raft_status status;
-
-	raft_status(p->core.raft, &status);
-	for (unsigned i = 0; i < status.npeers; i++)
-		if (status.peers[i].id == f->repair.node)
-			return status.peers[i].needs_snapshot &&
-			       store_snapshot_bytes(p->store) <=
-				       f->repair.capacity;
-	return false;
-}
-
 void primary_serve_repair(struct primary *p, const struct frame *f)
 {
 	const struct member *m;
@@ -620,10 +606,10 @@ void primary_serve_repair(struct primary *p, const struct frame *f)
 		p->heal.repair = *f;
 		return;
 	}
-	if (f->kind == FRAME_CRAMPED && !gains_by_erasure(p, f))
-		return;
 	m = members_find(primary_members(p), f->repair.node);
-	if (m == NULL || m->id == p->state.id || !can_go_on_without(p, m->id))
+	if (m == NULL || m->id == p->state.id ||
+	    (f->kind == FRAME_CRAMPED && !primary_may_erase(p, m, f)) ||
+	    !can_go_on_without(p, m->id))
 		return;
 	lost = primary_has_lost(p, m->id);
 	dir_id =

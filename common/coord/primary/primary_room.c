@@ -173,6 +173,7 @@ void primary_mind_room(struct primary *p)
 		primary_resume(p);
 	p->room.look_ms = p->now + PRIMARY_RETRY_MS;
 	primary_share_room(p);
+	primary_mind_cramped(p);
 	/* The deletions that would free a full node may lie behind entries that
 	 * it has no room for. */
 	raft_prefer_snapshot(p->core.raft, store_log_outweighs(p->store));

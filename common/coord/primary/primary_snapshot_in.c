@@ -7,9 +7,7 @@
  * take its place, and open that. An empty store takes the place in the same way
  * when the node starts again under a new id.
  *
- * If the snapshot does not fit beside the old store, but would in its place,
- * the leader replaces the node. That erases the store only after the others
- * have committed the change, and so hold all of its committed entries.
+ * If the snapshot does not fit beside the old store, see primary_cramped.h.
  */
 #include "coord/primary/primary_impl.h"
 
@@ -101,20 +99,6 @@ void primary_fetch_begin(struct primary *p, uint64_t source)
 	(void)ask(p);
 }
 
-/* A masterless node would lose its keys too, and they are not in this store. */
-static void ask_for_erasure(struct primary *p, uint64_t source)
-{
-	struct frame frame = {
-		.kind = FRAME_CRAMPED,
-		.repair = {.node = p->state.id, .dir_id = p->state.dir_id}};
-
-	if (p->options.masterless || p->store == NULL ||
-	    store_appended(p->store) == 0)
-		return;
-	frame.repair.capacity = store_import_capacity(p->store);
-	(void)primary_send(p, source, &frame);
-}
-
 /* Each try writes a part of it. */
 static void give_up(struct primary *p, int code)
 {
@@ -123,7 +107,7 @@ static void give_up(struct primary *p, int code)
 	primary_say(p, "cannot receive a snapshot, will retry: %s", err_text());
 	f->misfits = code == KV_EFULL ? f->misfits + 1 : 0;
 	if (f->misfits >= MISFITS_MAX)
-		ask_for_erasure(p, f->source);
+		primary_ask_erasure(p, f->source);
 	snapshot_in_end(f);
 	f->pause_ms = p->now + PAUSE_MS;
 }

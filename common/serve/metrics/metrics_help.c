@@ -126,6 +126,7 @@ static const struct {
 	{"term", "The current Raft term."},
 	{"leader", "The name of the leader."},
 	{"leader_address", "The address of the leader."},
+	{"repair_obstacle", "Why a full follower does not get a new copy yet."},
 	{"matches", "The last entry that each node is known to have."},
 	{"first_index", "The first entry in the log."},
 	{"last_index", "The last entry in the log."},
