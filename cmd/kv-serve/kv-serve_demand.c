@@ -7,10 +7,12 @@
 
 #include "base/process.h"
 #include "client/autostart.h"
+#include "client/open.h"
 #include "cluster/placeholder.h"
-#include "fs/attribute.h"
 #include "fs/flags.h"
+#include "fs/turn.h"
 #include "serve/os/daemon.h"
+#include "store/history_size.h"
 #include "store/store.h"
 
 #include <grp.h>
@@ -21,9 +23,6 @@
 
 /* Nobody rotates the log of a server that cron starts every minute. */
 #define LOG_MAX (1 << 20)
-
-/* The last explicit server's --history. */
-#define HISTORY_ATTRIBUTE "user.kv.history"
 
 static void append_log(void *path, const char *line)
 {
@@ -99,6 +98,12 @@ static const char *choose_socket(int dir, const char *path)
 	return own;
 }
 
+static void recall_history(struct server_options *o)
+{
+	if (!o->keeps_history)
+		o->keeps_history = history_size_recall(o->dir, &o->history);
+}
+
 static int open_on_demand(struct server **out, struct server_options *o)
 {
 	int r, fd = dir_flags_open(o->dir);
@@ -109,7 +114,7 @@ static int open_on_demand(struct server **out, struct server_options *o)
 		return err_sys(errno, "cannot lock '%s'", o->dir);
 	if (dir_flag_is_up(fd, DIR_WANTED))
 		return err_set(KV_ELOCKED, "another server is starting");
-	o->keeps_history |= attribute_get(fd, HISTORY_ATTRIBUTE, &o->history);
+	recall_history(o);
 	creates = faccessat(fd, "kv.format", F_OK, 0) != 0;
 	o->demand_fd = fd;
 	shed_limits(fd);
@@ -160,7 +165,18 @@ int demand_serve(struct server_options *o, char *log_file)
 	return err_exit_status(r != 0 ? r : closed);
 }
 
-int demand_take_over(struct server **out, const struct server_options *o)
+/* A program may compact the store before it closes it. */
+static void await_program(const char *dir)
+{
+	struct turn turn;
+
+	turn_begin(&turn, dir, false, open_timeout_ms(&(struct kv_options){}));
+	while (dir_has_flag(dir, DIR_EMBEDDED) && turn_wait(&turn))
+		;
+	turn_end(&turn);
+}
+
+int demand_take_over(struct server **out, struct server_options *o)
 {
 	bool created;
 	int fd, r = 0;
@@ -172,6 +188,8 @@ int demand_take_over(struct server **out, const struct server_options *o)
 	fd = autostart_evict(o->dir);
 	if (fd < 0)
 		return server_open(out, o);
+	await_program(o->dir);
+	recall_history(o);
 	if (o->node != NULL || o->rados != NULL)
 		r = placeholder_discard(o->dir);
 	if (r == 1)
@@ -180,10 +198,8 @@ int demand_take_over(struct server **out, const struct server_options *o)
 	if (r >= 0)
 		r = server_open(out, o);
 	if (r == 0 && o->keeps_history)
-		attribute_set(fd, HISTORY_ATTRIBUTE, o->history);
-	else if (r == 0)
-		fremovexattr(fd, HISTORY_ATTRIBUTE);
-	else if (created)
+		history_size_remember(o->dir, o->history);
+	if (r != 0 && created)
 		rmdir(o->dir); /* only if it is still empty */
 	close(fd);
 	return r;

@@ -10,6 +10,6 @@
 int demand_serve(struct server_options *o, char *log_file);
 
 /* server_open() for an explicit server. */
-int demand_take_over(struct server **out, const struct server_options *o);
+int demand_take_over(struct server **out, struct server_options *o);
 
 #endif

@@ -10,6 +10,7 @@
 #include "exec/exec.h"
 #include "ops/ops.h"
 #include "store/follow.h"
+#include "store/history_size.h"
 #include "store/secondary.h"
 
 #include <bsd/stdlib.h>
@@ -212,6 +213,7 @@ int embedded_open(struct transport **out, const char *dir,
 		return err_sys(ENOMEM, "cannot open '%s'", dir);
 	e->transport.ops = &ops;
 	e->read_only = options->read_only;
+	so.keeps_history = history_size_recall(dir, &so.log_keep);
 	r = store_open(&e->store, dir, &so);
 	if (r != 0) {
 		free(e);

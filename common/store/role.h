@@ -21,8 +21,8 @@ struct duties {
 	bool loads_lazily; /* requests load the keys that they need: demand.h */
 	/* Without a tombstone, it raises the floor: demand/expiry_floor.c. */
 	enum upkeep logs_expiry;
-	/* It keeps options.log_keep bytes for subscribers. Otherwise history
-	 * stays only for a backup's marker. */
+	/* It keeps history by default. Otherwise history stays only for a
+	 * backup's marker, or if the directory remembers a size for it. */
 	bool keeps_history;
 	/* For searches. A reader does so if it may write to the directory. */
 	bool saves_index;

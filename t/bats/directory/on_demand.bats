@@ -182,17 +182,52 @@ await_exit() { flock -w 60 s true; }
 	grep -q x changes
 }
 
-@test "the history is that of the last explicit server" {
+remembered_history() {
+	python3 -c 'import os; print(os.getxattr("s", "user.kv.history").decode())'
+}
+
+@test "a directory remembers the last --history but 0" {
 	need_attributes
-	for option in --history=123456789 --threads=1; do
-		start_server $option
-		expected=$(server_info log_history)
+	for case in --history=123456789:123456789 --threads=1:123456789 \
+		--history=0:123456789 --history=5000:5000; do
+		start_server "${case%:*}"
 		stop_server
-		hold true
-		assert_equal "$(KV_ADDR=unix:s/kv.sock server_info log_history)" "$expected"
-		notify_fifo go
-		ended 0 "$holder"
+		assert_equal "$(remembered_history)" "${case#*:}"
 	done
+}
+
+# earlier_values WRITER MEGABYTES - writes to the file "count" how many of a key's
+# two earlier values are left after so much else was written.
+earlier_values() {
+	case $1 in
+	server) kv-serve -b -d s --port none 2>/dev/null 3>&- ;;
+	on-demand) hold true ;;
+	esac
+	for level in info debug; do kv-set -d s "$1/$2" $level; done
+	for _ in $(seq "$2"); do kv-set -d s artifact - <artifact; done
+	kv-set -d s "$1/$2" last
+	[ "$1" != on-demand ] || release
+	kv-serve -d s --stop
+	kv-watch -d s --once --after 0 --key "$1/$2" >changes
+	kv-serve -d s --stop
+	grep -c 'info\|debug' changes >count || true
+}
+
+# bats test_tags=full
+@test "every writer keeps as much history as the directory was given" {
+	need_attributes
+	head -c 1000000 /dev/urandom >artifact
+	start_server --history 1G
+	stop_server
+	for writer in program server on-demand; do
+		earlier_values $writer 90
+		assert_equal "$writer: $(cat count)" "$writer: 2"
+	done
+	start_server --history 1M
+	stop_server
+	earlier_values program 30
+	assert_equal "$(cat count)" 0
+	[ "$(du -sm s | cut -f 1)" -lt 30 ]
 }
 
 # Starts an explicit server, and checks that it is kept waiting while the

@@ -16,6 +16,18 @@ setup() {
 
 # ---- readers and writers ----
 
+# bats test_tags=full
+@test "a server that starts waits for a writer longer than a client with -t 2" {
+	begin_import
+	kv-serve -b -d s --port none 2>said 3>&- &
+	starting=$!
+	run -75 kv-set -t 2 other 1
+	end_import
+	ended 0 "$starting"
+	servers+=("$(head -n 1 s/lock)")
+	assert_equal "$(kv-get -a unix:s/kv.sock colour)" blue
+}
+
 # bats test_tags=quick
 @test "every reader works while a writer has the store open" {
 	begin_import
