@@ -485,6 +485,8 @@ static void make_range(struct condition *c, const struct meanings *m)
 			      first_of(SCALAR_END)});
 }
 
+static_assert(WHERE_PATTERN_MAX <= PATTERN_MAX);
+
 int condition_init(struct condition *c, const struct scope *s,
 		   struct slice written)
 {
@@ -509,6 +511,9 @@ int condition_init(struct condition *c, const struct scope *s,
 			KEYS_MAX * (w.operand.text.len + KEY_OVERHEAD)) == NULL)
 		return no_memory();
 	m = read_operand(c, w.operand);
+	if (where_is_pattern(c->op) &&
+	    (c->pattern = pattern_compile(c->operand)) == NULL)
+		return no_memory();
 	if (where_is_pattern(c->op))
 		add(&c->undecided, types_from(SCALAR_NULL, SCALAR_BLANK));
 	else if (c->op >= WHERE_LT)
@@ -527,6 +532,7 @@ int condition_init(struct condition *c, const struct scope *s,
 void condition_release(struct condition *c)
 {
 	buf_release(&c->keys);
+	free(c->pattern);
 }
 
 /* ---- values ---- */
@@ -687,7 +693,7 @@ static enum truth test_pattern(const struct condition *c, struct slice json,
 			text = slice_from(buf_slice(room), 1);
 		}
 	}
-	matches = *json.data != 'n' && pattern_matches(c->operand, text);
+	matches = *json.data != 'n' && pattern_matches(c->pattern, text);
 	return matches == (c->op == WHERE_LIKE) ? TRUTH_YES : TRUTH_NO;
 }
 

@@ -49,8 +49,9 @@ struct condition {
 	enum where_op op;
 	struct where_word name;
 	uint64_t path;
-	struct slice last_name; /* see member_last_name() */
-	struct slice operand;	/* unescaped */
+	struct slice last_name;	 /* see member_last_name() */
+	struct slice operand;	 /* unescaped */
+	struct pattern *pattern; /* the operand of ~ and !~; or NULL */
 	bool is_quoted, is_time;
 	struct time_span time;
 	int type; /* of the operand's key */

@@ -85,7 +85,11 @@ static int test_document(struct selecting *x, uint64_t hit)
 
 	for (size_t i = 0; i < x->n; i++) {
 		struct condition *c = &x->conditions[i];
+		/* One value can take many long patterns. */
+		const int r = c->pattern != NULL ? scope_check(x->scope) : 0;
 
+		if (r != 0)
+			return r;
 		if ((all != TRUTH_NO && any != TRUTH_YES) ||
 		    !condition_is_settled(c)) {
 			enum truth truth = condition_test(c, x->scope->json,

@@ -2,11 +2,14 @@
  * pattern.c - see pattern.h. fnmatch(3) would need a locale that a server may
  * lack, and ends at a NUL.
  *
- * After a mismatch only the last star takes another character, so the work is
- * at most the product of the two lengths.
+ * A pattern is a row of elements that take one character each, with stars
+ * between them. The matcher follows all positions in that row at once, as the
+ * bits of a set (the shift-and algorithm), and so never goes back in the text.
  */
 #include "search/text/pattern.h"
 
+#include <assert.h>
+#include <stdlib.h>
 #include <sys/param.h>
 #include <utf8proc.h>
 #include <wctype.h>
@@ -43,13 +46,11 @@ static int32_t take_escaped(struct slice *s)
 	return take(s);
 }
 
-/* An ASCII character of the same classes. */
+/* An ASCII character of the same classes as one that is not ASCII. */
 static wint_t representative(int32_t c)
 {
 	utf8proc_category_t category = utf8proc_category(c);
 
-	if (c < 0x80)
-		return (wint_t)c;
 	if (category == UTF8PROC_CATEGORY_CN ||
 	    category >= UTF8PROC_CATEGORY_CC)
 		return 1;
@@ -60,8 +61,87 @@ static wint_t representative(int32_t c)
 	return category == UTF8PROC_CATEGORY_LU ? 'Z' : 'z';
 }
 
+constexpr size_t ASCII = 128;
+constexpr size_t WORD_BITS = 64;
+constexpr size_t WORDS_MAX = PATTERN_MAX / WORD_BITS + 1;
+
+/* The rows of bits. Bit i of a row stands for element i. */
+enum : uint16_t {
+	ROW_STARS,   /* a star precedes the element */
+	ROW_NEGATED, /* it takes the characters that it does not list */
+	ROW_CLASSES, /* for each representative: it lists one of its classes */
+	ROW_RANGES = ROW_CLASSES + ASCII, /* for each interval: it lists that */
+};
+
+struct pattern {
+	size_t elements, words;
+	/* The ends of the listed ranges cut all characters into intervals.
+	 * These are their first characters, in order. */
+	size_t intervals;
+	int32_t starts[2 * PATTERN_MAX + 1];
+	uint16_t ascii_intervals[ASCII];
+	uint64_t rows[];
+};
+
+/* ---- reading ---- */
+
+/* A pattern is read twice: for its intervals, and then for its rows. */
+struct reader {
+	struct pattern *pattern;
+	bool has_rows;
+};
+
+static size_t find_interval(const struct pattern *p, int32_t c)
+{
+	size_t low = 0, high = p->intervals;
+
+	while (high - low > 1) {
+		const size_t middle = (low + high) / 2;
+
+		*(p->starts[middle] <= c ? &low : &high) = middle;
+	}
+	return low;
+}
+
+/* Each of these three describes the current element. `r` may be NULL. */
+static void mark(const struct reader *r, size_t row)
+{
+	if (r != nullptr && r->has_rows) {
+		struct pattern *p = r->pattern;
+
+		p->rows[row * p->words + p->elements / WORD_BITS] |=
+			(uint64_t)1 << p->elements % WORD_BITS;
+	}
+}
+
+static void list_range(const struct reader *r, int32_t first, int32_t last)
+{
+	struct pattern *p;
+
+	if (r == nullptr)
+		return;
+	p = r->pattern;
+	if (!r->has_rows) {
+		p->starts[p->intervals++] = first;
+		p->starts[p->intervals++] = last + 1;
+		return;
+	}
+	for (size_t i = find_interval(p, first);
+	     i < p->intervals && p->starts[i] <= last; i++)
+		mark(r, ROW_RANGES + i);
+}
+
+static void list_class(const struct reader *r, const char *name)
+{
+	const wctype_t type = wctype(name);
+
+	for (wint_t c = 0; r != nullptr && c < ASCII; c++)
+		if (iswctype(c, type) != 0)
+			mark(r, ROW_CLASSES + c);
+}
+
 /* As in [:alpha:]. False: the set does not go on with a class. */
-static bool take_class(struct slice *set, int32_t c, bool *has)
+static bool take_class(const struct reader *r, struct slice *set)
 {
 	char name[sizeof("xdigit")] = "";
 	const char *end =
@@ -74,61 +154,131 @@ static bool take_class(struct slice *set, int32_t c, bool *has)
 	if (len >= sizeof(name))
 		return false;
 	memcpy(name, set->data + 2, len);
-	*has |= iswctype(representative(c), wctype(name)) != 0;
+	list_class(r, name);
 	*set = slice_from(*set, len + 4);
 	return true;
 }
 
-/* After a bracket. One that is never closed is an ordinary character. */
-static bool take_set(struct slice *pattern, int32_t c)
+/* False: no set begins here, or it is never closed. */
+static bool take_set(const struct reader *r, struct slice *set)
 {
-	struct slice set = *pattern;
-	bool negated = skip(&set, '!') || skip(&set, '^'), has = false;
+	if (!skip(set, '['))
+		return false;
+	if (skip(set, '!') || skip(set, '^'))
+		mark(r, ROW_NEGATED);
+	while (set->len != 0) {
+		if (!take_class(r, set)) {
+			int32_t first = take_escaped(set), last = first;
 
-	while (set.len != 0) {
-		if (!take_class(&set, c, &has)) {
-			int32_t first = take_escaped(&set), last = first;
-
-			if (set.len > 1 && set.data[1] != ']' &&
-			    skip(&set, '-'))
-				last = take_escaped(&set);
-			has |= c >= first && c <= last;
+			if (set->len > 1 && set->data[1] != ']' &&
+			    skip(set, '-'))
+				last = take_escaped(set);
+			list_range(r, first, last);
 		}
-		if (skip(&set, ']')) {
-			*pattern = set;
-			return has != negated;
-		}
+		if (skip(set, ']'))
+			return true;
 	}
-	return c == '[';
+	return false;
 }
 
-static bool take_match(struct slice *pattern, int32_t c)
+static void read_elements(const struct reader *r, struct slice source)
 {
-	if (skip(pattern, '?'))
-		return true;
-	if (skip(pattern, '['))
-		return take_set(pattern, c);
-	return pattern->len != 0 && take_escaped(pattern) == c;
+	r->pattern->elements = 0;
+	while (source.len != 0) {
+		struct slice ahead = source;
+
+		if (skip(&source, '*')) {
+			mark(r, ROW_STARS);
+			continue;
+		}
+		if (skip(&source, '?')) {
+			mark(r, ROW_NEGATED);
+		} else if (take_set(nullptr, &ahead)) {
+			(void)take_set(r, &source);
+		} else {
+			const int32_t c = take_escaped(&source);
+
+			list_range(r, c, c);
+		}
+		r->pattern->elements++;
+	}
 }
 
-bool pattern_matches(struct slice pattern, struct slice text)
+static int compare_starts(const void *a, const void *b)
 {
-	struct slice after_star = {0}, resume = {0};
+	return *(const int32_t *)a - *(const int32_t *)b;
+}
 
-	for (;;) {
-		if (skip(&pattern, '*')) {
-			if (pattern.len == 0)
-				return true;
-			after_star = pattern;
-			resume = text;
-		} else if (text.len == 0) {
-			return pattern.len == 0;
-		} else if (!take_match(&pattern, take(&text))) {
-			if (after_star.len == 0)
-				return false;
-			(void)take(&resume);
-			pattern = after_star;
-			text = resume;
+struct pattern *pattern_compile(struct slice source)
+{
+	struct pattern head = {.intervals = 1}, *p;
+	size_t distinct = 1;
+
+	assert(source.len <= PATTERN_MAX);
+	read_elements(&(struct reader){&head, false}, source);
+	qsort(head.starts, head.intervals, sizeof(*head.starts),
+	      compare_starts);
+	for (size_t i = 1; i < head.intervals; i++)
+		if (head.starts[i] != head.starts[distinct - 1])
+			head.starts[distinct++] = head.starts[i];
+	head.intervals = distinct;
+	head.words = head.elements / WORD_BITS + 1;
+	for (size_t c = 0; c < ASCII; c++)
+		head.ascii_intervals[c] =
+			(uint16_t)find_interval(&head, (int32_t)c);
+	p = calloc(1, sizeof(*p) + (ROW_RANGES + head.intervals) * head.words *
+					   sizeof(*p->rows));
+	if (p == nullptr)
+		return nullptr;
+	*p = head;
+	read_elements(&(struct reader){p, true}, source);
+	return p;
+}
+
+/* ---- matching ---- */
+
+/* Bit i of `reached` says that the first i elements can match the text so far.
+ * Inlining makes a loop of its own for the usual single word. */
+[[gnu::always_inline]] static inline bool run(const struct pattern *p,
+					      struct slice text, size_t words,
+					      uint64_t *reached)
+{
+	const uint64_t *stars = &p->rows[ROW_STARS * words];
+	const uint64_t *negated = &p->rows[ROW_NEGATED * words];
+	const uint64_t end = (uint64_t)1 << p->elements % WORD_BITS;
+	const uint64_t last_star = stars[words - 1] & end;
+	uint64_t any = 1;
+
+	while (text.len != 0 && any != 0 && !(reached[words - 1] & last_star)) {
+		const int32_t c = take(&text);
+		const bool is_ascii = (size_t)c < ASCII;
+		const size_t interval =
+			is_ascii ? p->ascii_intervals[c] : find_interval(p, c);
+		const size_t class = is_ascii ? (size_t)c : representative(c);
+		const uint64_t *ranges =
+			&p->rows[(ROW_RANGES + interval) * words];
+		const uint64_t *classes =
+			&p->rows[(ROW_CLASSES + class) * words];
+		uint64_t carry = 0;
+
+		any = 0;
+		for (size_t i = 0; i < words; i++) {
+			const uint64_t taken =
+				reached[i] &
+				((ranges[i] | classes[i]) ^ negated[i]);
+
+			reached[i] =
+				(reached[i] & stars[i]) | taken << 1 | carry;
+			carry = taken >> (WORD_BITS - 1);
+			any |= reached[i];
 		}
 	}
+	return (reached[words - 1] & end) != 0;
+}
+
+bool pattern_matches(const struct pattern *p, struct slice text)
+{
+	if (p->words == 1)
+		return run(p, text, 1, &(uint64_t){1});
+	return run(p, text, p->words, (uint64_t[WORDS_MAX]){1});
 }
