@@ -7,6 +7,7 @@
 #include "serve/metrics/http_session.h"
 
 #include "serve/loop/users.h"
+#include "serve/metrics/accept.h"
 #include "serve/node/node.h"
 #include "txn/rights.h"
 
@@ -35,24 +36,10 @@ struct http {
 	const char *host; /* the server's name for itself */
 	bool is_rebound;  /* see is_own_name() */
 	struct ask ask;
-	bool accepts_plain, accepts_open; /* by the Accept lines so far */
+	struct accepted accepted;
 	struct slice token; /* of the request under way; data is NULL: none */
 	struct buf out;
 };
-
-/* Both ignore case. */
-static bool field_is(struct slice s, const char *word)
-{
-	return s.len == strlen(word) && strncasecmp(s.data, word, s.len) == 0;
-}
-
-static bool mentions(struct slice s, const char *word)
-{
-	for (size_t len = strlen(word); s.len >= len; s = slice_from(s, 1))
-		if (field_is(slice_of(s.data, len), word))
-			return true;
-	return false;
-}
 
 static void *open_http(struct parser *parser, uint64_t id)
 {
@@ -337,10 +324,8 @@ static bool read_field(struct http *h, struct slice line)
 		return slice_eq(value, slice_str("0"));
 	if (field_is(name, "Host") && !is_own_name(h, value))
 		h->is_rebound = true;
-	if (field_is(name, "Accept")) {
-		h->accepts_plain |= mentions(value, "text/plain");
-		h->accepts_open |= mentions(value, "openmetrics");
-	}
+	if (field_is(name, "Accept"))
+		accepted_add(&h->accepted, value);
 	if (field_is(name, "Connection") && field_is(value, "close"))
 		h->ask.last = true;
 	if (field_is(name, "Authorization") && value.len > 7 &&
@@ -386,9 +371,7 @@ static enum feed_result answer(struct http *h, struct feed *feed)
 	bool denied = rebound ||
 		      (h->ask.page == PAGE_METRICS && !may_see(h, feed->login));
 
-	h->ask.format = h->accepts_plain && !h->accepts_open
-				? METRICS_PROMETHEUS
-				: METRICS_OPEN;
+	h->ask.format = (unsigned char)accepted_choose(&h->accepted);
 	feed->tag = slice_of(&h->ask, sizeof(h->ask));
 	if (!denied && h->ask.page != PAGE_LIVE && h->ask.page != PAGE_LEADER) {
 		feed->rights = NULL;
@@ -434,7 +417,7 @@ static enum feed_result feed_http(void *own, struct feed *feed)
 
 	h->token = slice_of(NULL, 0);
 	h->is_rebound = false;
-	h->accepts_plain = h->accepts_open = false;
+	h->accepted = (struct accepted){};
 	if (take_line(&rest, &line)) {
 		if (!read_first(h, line))
 			return refuse(feed);

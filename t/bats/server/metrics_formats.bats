@@ -85,6 +85,33 @@ on_each_node() {
 	[ "$(grep -cx 'Vary: Accept' heads)" -eq 3 ]
 }
 
+@test "the weights, wildcards and versions in Accept choose the format" {
+	local open=application/openmetrics-text requests=() expected=()
+	start_server
+	while read -r format header; do
+		requests+=('' 'HEAD /metrics HTTP/1.1' "Accept: $header")
+		expected+=("$format $header")
+	done <<-EOT
+		$open */*
+		$open $open;version=1.0.0;escaping=allow-utf8;q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1
+		text/plain text/plain;version=0.0.4;q=0.5, $open;version=1.0.0;q=0.4
+		text/plain $open; version=0.0.1,text/plain;version=0.0.4;q=0.5,*/*;q=0.1
+		text/plain $open;q=0, */*
+		text/plain $open ; Q=0.000
+		$open text/plain;q=0, */*;q=0.1
+		$open text/plain;q=0
+		$open text/*, text/plain;q=0.1, application/*;q=0.2
+		text/plain text/*
+		text/plain text/plain, */*
+		$open text/plain;version=0.0.4, $open
+		text/plain application/json
+		text/plain text/plain;version="0.0.4";q=0.1;note="a\\", $open, b"
+	EOT
+	http "${requests[@]:1}" | sed -n 's/^Content-Type: \([^;]*\).*/\1/p' >formats
+	run -0 paste -d ' ' formats <(printf '%s\n' "${expected[@]#* }")
+	assert_output "$(printf '%s\n' "${expected[@]}")"
+}
+
 @test "a request for OpenMetrics does not decide the format of the next" {
 	start_server
 	http 'HEAD /metrics HTTP/1.1' 'Accept: application/openmetrics-text' '' \
