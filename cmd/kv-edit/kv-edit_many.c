@@ -68,7 +68,9 @@ static int edit_one(struct edit_many *m, const struct item *old)
 					 key_text(old->key, text), why.text);
 	}
 	c = edit_change(old, value);
-	r = batch_add(&m->changes, &c);
+	r = write_size_add(&m->size, &c);
+	if (r == 0)
+		r = batch_add(&m->changes, &c);
 	return r != 0 || !m->keeps_olds
 		       ? r
 		       : batch_add(&m->olds,
@@ -89,6 +91,8 @@ int many_prepare(struct edit_many *m)
 
 	batch_clear(&m->changes);
 	batch_clear(&m->olds);
+	m->size = (struct write_size){m->where,
+				      .remedy = " (edit fewer keys at a time)"};
 	while (r == 0 && m->changes.count < m->keys.count &&
 	       (r = connect_once(m)) == 0) {
 		req.nkeys = MIN(req.nkeys, m->keys.count - m->changes.count);

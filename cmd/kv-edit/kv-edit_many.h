@@ -5,6 +5,7 @@
 #define CMD_KV_EDIT_MANY_H
 
 #include "cli/batch.h"
+#include "cli/write_size.h"
 #include "kv.h"
 
 /* Makes the new value, which lasts until the next call. `old` need not be
@@ -22,6 +23,7 @@ struct edit_many {
 	 * old value. */
 	struct batch changes, olds;
 	bool keeps_olds;
+	struct write_size size; /* of the changes */
 };
 
 /* Sorts the keys, and drops those that are repeated. */

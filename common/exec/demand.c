@@ -120,6 +120,11 @@ static void do_item(struct txn *t, struct item *item)
 		item->value = txn_copy(t, item->value);
 }
 
+static uint64_t do_least_bytes(struct txn *t)
+{
+	return location_least_size(demand_scan_here(txn_of(t)->s));
+}
+
 static void do_close(struct txn *t)
 {
 	if (t->cursor.failed == 0)
@@ -129,7 +134,8 @@ static void do_close(struct txn *t)
 static void do_seek(struct txn *t, const struct range *range,
 		    struct slice after)
 {
-	static const struct txn_cursor_ops ops = {do_next, do_item, do_close};
+	static const struct txn_cursor_ops ops = {do_next, do_item, do_close,
+						  do_least_bytes};
 
 	t->cursor = (struct txn_cursor){.ops = &ops};
 	demand_scan_seek(txn_of(t)->s, &t->cursor, range, after);

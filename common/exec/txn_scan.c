@@ -64,8 +64,8 @@ static void do_close(struct txn *t)
  * typed. */
 static void stand_in(struct txn *t, location l, struct item *item)
 {
-	uint64_t size = location_size(l);
-	uint64_t rest = size / 1000 + ITEM_HEAD + 24 + t->cursor.key.len;
+	uint64_t size = location_least_size(l);
+	uint64_t rest = ITEM_HEAD + 24 + t->cursor.key.len;
 
 	*item = (struct item){
 		.key = txn_copy(t, t->cursor.key),
@@ -122,10 +122,16 @@ static void do_item(struct txn *t, struct item *item)
 		txn_read_item(x, w->key, w->at, item);
 }
 
+static uint64_t do_least_bytes(struct txn *t)
+{
+	return location_least_size(txn_of(t)->walk->at);
+}
+
 void txn_seek_in(struct store_txn *x, struct view_walk *w, const struct view *v,
 		 const struct range *range, struct slice after)
 {
-	static const struct txn_cursor_ops ops = {do_next, do_item, do_close};
+	static const struct txn_cursor_ops ops = {do_next, do_item, do_close,
+						  do_least_bytes};
 
 	assert(is_live_view(v) || x->pinned != NULL);
 	x->txn.cursor.ops = &ops;
@@ -295,7 +301,8 @@ int txn_refuse_snapshot(void)
 void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 {
 	static const struct txn_cursor_ops none,
-		ops = {next_in_snapshot, item_in_snapshot, close_snapshot};
+		ops = {next_in_snapshot, item_in_snapshot, close_snapshot,
+		       NULL};
 	struct store_txn *x = txn_of(t);
 	struct store *s = x->s;
 	struct snapshot *snap = snapshot_find(s, id);

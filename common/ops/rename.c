@@ -7,6 +7,7 @@
 #include "ops/job.h"
 #include "ops/ops.h"
 #include "txn/pace.h"
+#include "txn/write_limit.h"
 #include "types/collection.h"
 
 #include <assert.h>
@@ -16,6 +17,8 @@ struct renaming {
 	struct slice from, to;
 	struct item *items; /* with their new keys */
 	size_t n, max;
+	/* The old items take the first; new names may save the second. */
+	uint64_t least_bytes, saved_bytes;
 };
 
 static int refuse_taken(struct txn *t, struct slice key)
@@ -75,6 +78,29 @@ static bool read_item(void *arg, struct slice key)
 	       x->n < x->max;
 }
 
+static bool add_size(void *arg, struct slice key)
+{
+	struct renaming *x = arg;
+
+	(void)key;
+	x->least_bytes += txn_least_bytes(x->t);
+	return x->least_bytes <= WRITE_BYTES_MAX + x->saved_bytes &&
+	       !txn_pace(x->t, 1);
+}
+
+/* Refuses a write that cannot fit, before any value is read. */
+static int check_size(struct renaming *x, const struct range *old)
+{
+	constexpr size_t PADDING = 8;
+	int r;
+
+	x->saved_bytes = x->max * (x->from.len + PADDING);
+	r = txn_scan(x->t, old, slice_of(NULL, 0), add_size, x);
+	if (r == 0 && x->least_bytes > WRITE_BYTES_MAX + x->saved_bytes)
+		r = write_refuse_size(" (rename a longer prefix at a time)");
+	return r != 0 ? r : x->t->failed;
+}
+
 static bool note_any(void *found, struct slice key)
 {
 	(void)key;
@@ -107,6 +133,9 @@ static int rename_prefix(struct txn *t, const struct change *c,
 
 	if (x.max == 0 || txn_pace(t, x.max))
 		return t->failed;
+	r = check_size(&x, &old);
+	if (r != 0)
+		return r;
 	x.items = txn_alloc(t, x.max * sizeof(*x.items));
 	r = x.items != NULL
 		    ? txn_scan(t, &old, slice_of(NULL, 0), read_item, &x)

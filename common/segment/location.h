@@ -92,4 +92,10 @@ static inline uint64_t location_size(location l)
 	       8;
 }
 
+/* At most the true size, which location_size() rounds up. */
+static inline uint64_t location_least_size(location l)
+{
+	return location_size(l) - location_size(l) / 1000;
+}
+
 #endif

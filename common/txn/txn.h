@@ -84,6 +84,9 @@ struct txn_cursor_ops {
 	/* The item at the position; it outlives the cursor. */
 	void (*item)(struct txn *t, struct item *item);
 	void (*close)(struct txn *t); /* may be NULL */
+	/* At most what that item takes on disk, without reading it. May be
+	 * NULL. */
+	uint64_t (*least_bytes)(struct txn *t);
 };
 
 /* A back end. None of these sees the transaction's own changes. */
@@ -464,6 +467,14 @@ static inline void txn_here(struct txn *t, struct item *item)
 		(void)txn_item_of(t, t->here, item);
 	else
 		t->cursor.ops->item(t, item);
+}
+
+/* Within a scan: a lower bound on what that item takes on disk. */
+static inline uint64_t txn_least_bytes(struct txn *t)
+{
+	return t->here == NULL && t->cursor.ops->least_bytes != NULL
+		       ? t->cursor.ops->least_bytes(t)
+		       : 0;
 }
 
 /* Whether the two that follow can be called for the range: not if the one who

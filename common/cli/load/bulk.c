@@ -9,12 +9,14 @@
 #include "base/number.h"
 #include "cli/batch.h"
 #include "cli/load/compare.h"
+#include "cli/load/folder.h"
 #include "cli/load/numbered.h"
 #include "cli/load/replacement.h"
 #include "cli/load/replay.h"
 #include "cli/load/restore.h"
 #include "cli/load/unchanged.h"
 #include "cli/progress.h"
+#include "cli/write_size.h"
 #include "client/client.h"
 #include "client/open.h"
 #include "proto/json/json.h"
@@ -38,11 +40,11 @@ struct load {
 	kv *db; /* NULL: not opened yet */
 	struct restore restore;
 	uint64_t stored, checked, expired;
-	size_t bytes;	       /* of the batch */
-	uint64_t line_max;     /* of the server; 0: not asked yet */
-	size_t elements;       /* of its collections */
-	struct buf collection; /* the key of the first in a dump */
-	bool may_conflict;     /* one of its keys looks generated */
+	size_t bytes;		/* of the batch */
+	struct write_size size; /* likewise */
+	size_t elements;	/* of its collections */
+	struct buf collection;	/* the key of the first in a dump */
+	bool may_conflict;	/* one of its keys looks generated */
 	/* With a chunk, a large collection takes several writes: */
 	struct change divided;
 	struct part rest; /* its elements that are left */
@@ -63,13 +65,6 @@ struct load {
 
 /* A write of so many records keeps other writers waiting for a second. */
 #define LARGE_RECORDS 500000u
-
-/* A smaller batch is not worth a round trip to learn the limit. */
-#define UNCHECKED_BYTES (64u << 20)
-
-/* The limit of a write to a directory, and the least that it adds to a key. */
-#define WRITE_MIB 1152u
-#define KEY_OVERHEAD 24u
 
 #define COMPARED_AT_ONCE 10000u
 
@@ -160,55 +155,15 @@ static int next_change(struct load *l, struct change *c)
 	return next_piece(l, c);
 }
 
-/* UINT64_MAX if there is none, or it is not known: then the write decides. */
-static uint64_t ask_line_max(const struct kv_options *where)
-{
-	struct reply reply;
-	int64_t max = -1;
-	kv *db = NULL;
-
-	/* A store that limits no number of keys limits no request size. */
-	if (open_admit_item(where, JSON_LIST_MAX) != 0 &&
-	    kv_open(&db, where) == 0 &&
-	    client_ask(db, &(struct request){.op = OP_INFO}, &reply) == 0)
-		for (size_t i = 0; i < reply.ninfo; i++)
-			if (strcmp(reply.info[i].name, "line_max") == 0)
-				(void)int_from_text(reply.info[i].text, &max);
-	kv_close(db);
-	return max > 0 ? (uint64_t)max : UINT64_MAX;
-}
-
-static int admit_bytes(struct load *l, uint64_t bytes, uint64_t on_disk)
-{
-	const char *hint = l->options->replace == NULL ? " (use --chunk)" : "";
-
-	if (on_disk > WRITE_MIB << 20 &&
-	    open_admit_item(l->where, JSON_LIST_MAX) == 0)
-		return err_set(KV_ETOOBIG,
-			       "one atomic write is limited to %u MiB%s",
-			       WRITE_MIB, hint);
-	if (bytes <= UNCHECKED_BYTES || l->options->chunk != 0 ||
-	    l->options->per_tag)
-		return 0;
-	if (l->line_max == 0)
-		l->line_max = ask_line_max(l->where);
-	return bytes <= l->line_max
-		       ? 0
-		       : err_set(KV_ETOOBIG,
-				 "the input is over the limit of %" PRIu64
-				 " bytes, the server's --max-line%s",
-				 l->line_max, hint);
-}
-
 /* Gathers the records of the next write: 1 if more may follow, 0 at the end,
  * or a code. */
 static int gather(struct load *l)
 {
 	uint64_t expires_ms = client_expiry(l->options->ttl_ms);
 	uint64_t began = reader_text_bytes(l->reader);
-	uint64_t payload = 0, on_disk = 0;
 
 	batch_clear(&l->batch);
+	write_size_clear(&l->size);
 	l->bytes = l->elements = 0;
 	while (!is_full(l, began)) {
 		struct change change;
@@ -223,11 +178,8 @@ static int gather(struct load *l)
 		r = check_record(l, &change);
 		if (r == 0)
 			r = open_admit_item(l->where, l->batch.count);
-		payload += change.key.len + change.value.len;
-		if (change.kind == CHANGE_SET) /* a deletion may be dropped */
-			on_disk += KEY_OVERHEAD + change_bytes(&change);
 		if (r == 0)
-			r = admit_bytes(l, payload, on_disk);
+			r = write_size_add(&l->size, &change);
 		if (r == 0)
 			r = batch_add(&l->batch, &change);
 		if (r != 0)
@@ -605,7 +557,13 @@ static int bulk_load_fd(const struct kv_options *where, int fd,
 			const char *name, const struct bulk_options *options,
 			uint64_t *count)
 {
-	struct load l = {.where = where, .options = options};
+	struct load l = {
+		.where = where,
+		.options = options,
+		.size = {where,
+			 options->replace == NULL ? " (use --chunk)" : "",
+			 .is_divided = options->chunk != 0 || options->per_tag},
+	};
 	uint64_t size = fd >= 0 ? input_bytes_left(fd) : 0;
 	int r = reader_open(&l.reader, fd, name, &options->input);
 
@@ -623,7 +581,10 @@ static int bulk_load_fd(const struct kv_options *where, int fd,
 	}
 	batch_init(&l.batch);
 	progress_begin(&l.progress, options->progress_fd, size);
-	r = load_checked(&l);
+	if (options->input.format == INPUT_FOLDER && options->chunk == 0)
+		r = folder_measure(&options->input, &l.size);
+	if (r == 0)
+		r = load_checked(&l);
 	if (r == 0)
 		r = reader_result(l.reader);
 	*count = options->check_only ? l.checked : l.stored;

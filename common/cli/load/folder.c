@@ -22,6 +22,7 @@ struct folder_walk {
 	char real_root[PATH_MAX];
 	char target[PATH_MAX]; /* of the last link that was followed */
 	struct buf value;
+	bool only_measures; /* a value has a length, but no bytes */
 	char name[KEY_TEXT_MAX + 2];
 };
 
@@ -100,7 +101,7 @@ static int read_file(struct source *s, struct folder_walk *w, const FTSENT *e,
 
 	s->in.name = name_of(w, e);
 	buf_clear(&w->value);
-	if (e->fts_statp->st_size <= KV_VALUE_MAX) {
+	if (e->fts_statp->st_size <= KV_VALUE_MAX && !w->only_measures) {
 		int fd = open(e->fts_pointer != NULL ? w->target : e->fts_path,
 			      O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
 
@@ -116,6 +117,8 @@ static int read_file(struct source *s, struct folder_walk *w, const FTSENT *e,
 			w->name, KV_VALUE_MAX >> 20);
 	*out = (struct change){.key = slice_str(e->fts_path + w->root_len),
 			       .value = buf_slice(&w->value)};
+	if (w->only_measures)
+		out->value = slice_of(NULL, (size_t)e->fts_statp->st_size);
 	return r != 0 ? r : 1;
 }
 
@@ -226,6 +229,19 @@ static void release(void *state)
 		fts_close(w->tree);
 	free(w->roots[0]);
 	buf_release(&w->value);
+}
+
+int folder_measure(const struct reader_options *o, struct write_size *size)
+{
+	struct folder_walk walk = {.only_measures = true};
+	struct source source = {.options = o, .in.name = o->folder};
+	struct change c;
+	int r = 0;
+
+	while (r == 0 && next_file(&source, &walk, &c) == 1)
+		r = write_size_add(size, &c);
+	release(&walk);
+	return r;
 }
 
 const struct format format_folder = {sizeof(struct folder_walk), next_file,

@@ -377,7 +377,8 @@ static void do_item(struct txn *t, struct item *item)
 static void do_seek(struct txn *t, const struct range *range,
 		    struct slice after)
 {
-	static const struct txn_cursor_ops ops = {do_next, do_item, NULL};
+	static const struct txn_cursor_ops ops = {.next = do_next,
+						  .item = do_item};
 	struct attempt *a = attempt_of(t);
 
 	t->cursor = (struct txn_cursor){.ops = &ops};

@@ -13,6 +13,7 @@
 #include "segment/prefix_tombstone.h"
 #include "store/write/collect.h"
 #include "store/write/compression.h"
+#include "txn/write_limit.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -160,10 +161,8 @@ bool change_is_idle(const struct store *s, const struct change *c)
 
 static int refuse_size(void)
 {
-	return err_set(KV_ETOOBIG,
-		       "batch too large: the limit is %u bytes; split it, for "
-		       "example with 'kv-set --chunk'",
-		       RECORD_LENGTH_MAX);
+	static_assert(RECORD_LENGTH_MAX == WRITE_BYTES_MAX);
+	return write_refuse_size(": split it, as --chunk does");
 }
 
 static int measure_record(const struct change *changes, struct space_request *w,

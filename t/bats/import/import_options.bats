@@ -302,6 +302,30 @@ megabytes() {
 	assert_output --partial 'line 1152 '
 }
 
+# with_heap MIB COMMAND... - a sanitizer needs more, and so gets no limit.
+with_heap() (
+	sanitized || ulimit -d $(($1 << 10))
+	"${@:2}"
+)
+
+@test "a folder, a rename or an edit that is too large is refused early" {
+	mkdir folder
+	truncate -s 40M folder/{10..39}
+	run -65 with_heap 100 kv-set --bulk folder
+	assert_output --partial '1152 MiB (use --chunk)'
+	kv-set --bulk --chunk 1 -p old: folder
+	run -65 with_heap 100 kv-mv -p old: new:
+	assert_output --partial '1152 MiB (rename a longer prefix'
+	start_server --max-line 100M
+	unset KV_DIR
+	run -65 kv-mv -p old: new:
+	assert_output --partial '1152 MiB (rename a longer prefix'
+	kv-get -k -p old: >keys
+	run -65 kv-edit --keys-from keys tr '\0' x
+	assert_output --partial 'max-line (edit fewer keys'
+	assert_equal "$(kv-get -c -p old:)" 30
+}
+
 @test "of two delimiters that fit all rows, the one with more columns is taken" {
 	silent 'a;b;c,d\ne;f;g,h\n'
 	assert_equal "$(first)" '{"a":"e","b":"f","c,d":"g,h"}'
