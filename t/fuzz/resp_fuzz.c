@@ -167,7 +167,8 @@ static void do_item(struct txn *t, struct item *item)
 static void do_seek(struct txn *t, const struct range *range,
 		    struct slice after)
 {
-	static const struct txn_cursor_ops cursor = {do_next, do_item, NULL};
+	static const struct txn_cursor_ops cursor = {do_next, do_item, NULL,
+						     NULL};
 
 	t->cursor = (struct txn_cursor){.ops = &cursor, .key = after};
 	of(t)->prefix = range->prefix;

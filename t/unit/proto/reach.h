@@ -87,7 +87,7 @@ static void checked_seek(struct txn *t, const struct range *range,
 			 struct slice after)
 {
 	static const struct txn_cursor_ops ops = {checked_next, NULL,
-						  checked_close};
+						  checked_close, NULL};
 	struct txn *real = real_for_all(t);
 
 	real->ops->seek(real, range, after);

@@ -33,7 +33,7 @@ static void item_here(struct txn *t, struct item *item)
 
 static void seek(struct txn *t, const struct range *range, struct slice after)
 {
-	static const struct txn_cursor_ops ops = {next, item_here, NULL};
+	static const struct txn_cursor_ops ops = {next, item_here, NULL, NULL};
 
 	(void)after;
 	t->cursor = (struct txn_cursor){.ops = &ops};
