@@ -204,7 +204,7 @@ earlier_values() {
 	on-demand) hold true ;;
 	esac
 	for level in info debug; do kv-set -d s "$1/$2" $level; done
-	for _ in $(seq "$2"); do kv-set -d s artifact - <artifact; done
+	for _ in $(seq "$2"); do kv-set -d s large - <artifact; done
 	kv-set -d s "$1/$2" last
 	[ "$1" != on-demand ] || release
 	kv-serve -d s --stop
