@@ -17,8 +17,6 @@ struct renaming {
 	struct slice from, to;
 	struct item *items; /* with their new keys */
 	size_t n, max;
-	/* The old items take the first; new names may save the second. */
-	uint64_t least_bytes, saved_bytes;
 };
 
 static int refuse_taken(struct txn *t, struct slice key)
@@ -78,27 +76,34 @@ static bool read_item(void *arg, struct slice key)
 	       x->n < x->max;
 }
 
+struct sizing {
+	struct txn *t;
+	uint64_t bytes, max;
+};
+
+/* It stops where the back end does not know the sizes. */
 static bool add_size(void *arg, struct slice key)
 {
-	struct renaming *x = arg;
+	struct sizing *s = arg;
+	const uint64_t bytes = txn_least_bytes(s->t);
 
 	(void)key;
-	x->least_bytes += txn_least_bytes(x->t);
-	return x->least_bytes <= WRITE_BYTES_MAX + x->saved_bytes &&
-	       !txn_pace(x->t, 1);
+	s->bytes += bytes;
+	return bytes != 0 && s->bytes <= s->max && !txn_pace(s->t, 1);
 }
 
-/* Refuses a write that cannot fit, before any value is read. */
-static int check_size(struct renaming *x, const struct range *old)
+/* Refuses a write that cannot fit, before any value is read. Each of the n keys
+ * may become shorter by the old prefix and its padding. */
+static int check_size(struct txn *t, const struct range *old, size_t n)
 {
 	constexpr size_t PADDING = 8;
-	int r;
+	struct sizing s = {t, .max = WRITE_BYTES_MAX +
+				     n * (old->prefix.len + PADDING)};
+	int r = txn_scan(t, old, slice_of(NULL, 0), add_size, &s);
 
-	x->saved_bytes = x->max * (x->from.len + PADDING);
-	r = txn_scan(x->t, old, slice_of(NULL, 0), add_size, x);
-	if (r == 0 && x->least_bytes > WRITE_BYTES_MAX + x->saved_bytes)
+	if (r == 0 && s.bytes > s.max)
 		r = write_refuse_size(" (rename a longer prefix at a time)");
-	return r != 0 ? r : x->t->failed;
+	return r != 0 ? r : t->failed;
 }
 
 static bool note_any(void *found, struct slice key)
@@ -133,7 +138,7 @@ static int rename_prefix(struct txn *t, const struct change *c,
 
 	if (x.max == 0 || txn_pace(t, x.max))
 		return t->failed;
-	r = check_size(&x, &old);
+	r = check_size(t, &old, x.max);
 	if (r != 0)
 		return r;
 	x.items = txn_alloc(t, x.max * sizeof(*x.items));

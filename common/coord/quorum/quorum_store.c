@@ -122,7 +122,7 @@ void quorum_give_tags(struct quorum *q)
 				     quorum_grace_ms(q))
 			quorum_fail_reach(q, op);
 		else if (judge_deadlines(q, op) == CLOCK_UNCHECKED)
-			return;
+			break;
 		else if (judge_deadlines(q, op) == CLOCK_OVERRULED)
 			quorum_fail(q, op, KV_EUNAVAILABLE,
 				    "this node has only now learnt the "

@@ -66,12 +66,12 @@ constexpr size_t WORD_BITS = 64;
 constexpr size_t WORDS_MAX = PATTERN_MAX / WORD_BITS + 1;
 
 /* The rows of bits. Bit i of a row stands for element i. */
-enum : uint16_t {
-	ROW_STARS,   /* a star precedes the element */
-	ROW_NEGATED, /* it takes the characters that it does not list */
-	ROW_CLASSES, /* for each representative: it lists one of its classes */
-	ROW_RANGES = ROW_CLASSES + ASCII, /* for each interval: it lists that */
-};
+constexpr size_t ROW_STARS = 0;	  /* a star precedes the element */
+constexpr size_t ROW_NEGATED = 1; /* it takes what it does not list */
+/* One for each representative: the element lists one of its classes. */
+constexpr size_t ROW_CLASSES = 2;
+/* One for each interval: the element lists it. */
+constexpr size_t ROW_RANGES = ROW_CLASSES + ASCII;
 
 struct pattern {
 	size_t elements, words;
