@@ -2,7 +2,7 @@
  * difference.h - how a range of the store differs from records in key order.
  *
  * The records are merged with a scan of the range. Only one bit is kept for
- * each of their keys, so whoever writes the difference reads them again.
+ * each of their keys, so the caller reads them again to write the difference.
  *
  * Functions return 0 or KV_E... with err_text().
  */
