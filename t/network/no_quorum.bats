@@ -41,10 +41,11 @@ requests() {
 }
 
 # fails TIMEOUT_OPTION COMMAND - prints a line if it does not, or not clearly.
+# The nodes and the links come first, as if they had machines of their own.
 fails() {
 	local error status=0
 
-	error=$(t=$1 on 6 timeout 60 sh -c "exec $2" 2>&1 >/dev/null </dev/null) || status=$?
+	error=$(t=$1 on 6 nice -n 19 timeout 60 sh -c "exec $2" 2>&1 >/dev/null </dev/null) || status=$?
 	[[ $status =~ ^(69|75)$ && $error =~ majority|quorum|needs\ repair ]] ||
 		echo "$2 with '$1': status $status: $error"
 }
@@ -53,19 +54,21 @@ is_unready() {
 	! kv-get -a "unix:n$1/kv.sock" -t 1 started && ! kv-lock -a "unix:n$1/kv.sock" -t 1 probe true
 }
 
-# all_fail MODE - once n1 and n2 have noticed.
+# all_fail MODE - once n1 and n2 have noticed. The second option waits for the
+# first failure, since a slow machine needs seconds for so many TLS handshakes.
 all_fail() {
 	local modes command pids=()
 
 	eventually is_unready 1
 	eventually is_unready 2
-	while read -r modes command; do
-		[[ $modes == any || $modes == "$1" ]] || continue
-		for option in '' '-t 7'; do
+	for option in '' '-t 7'; do
+		while read -r modes command; do
+			[[ $modes == any || $modes == "$1" ]] || continue
 			fails "$option" "$command" >>wrong 3>&- &
 			pids+=($!)
-		done
-	done < <(requests)
+		done < <(requests)
+		wait "${pids[0]}"
+	done
 	wait "${pids[@]}"
 	assert_equal "$(<wrong)" ''
 }
