@@ -76,20 +76,25 @@ static void print_undo(struct buf *out, bool json, const struct undo *u)
 	buf_append_char(out, '\n');
 }
 
-/* One that cannot be read does not hide the history. */
-static void print_undos(const struct archive *a, bool json, struct buf *out)
+/* Returns how many could not be read. They do not hide the history. */
+static size_t print_undos(const struct archive *a, bool json, struct buf *out)
 {
+	size_t unread = 0;
+
 	for (size_t i = 0; i < a->nundos; i++) {
 		struct undo u;
 
 		if (a->undos[i].kind != MEMBER_UNDO)
 			continue;
-		if (undo_open(&u, a, a->undos[i].number) == 0)
+		if (undo_open(&u, a, a->undos[i].number) == 0) {
 			print_undo(out, json, &u);
-		else
+		} else {
 			a->warn();
+			unread++;
+		}
 		undo_close(&u);
 	}
+	return unread;
 }
 
 int report_periods(struct archive *a, bool json, struct out *out)
@@ -97,9 +102,8 @@ int report_periods(struct archive *a, bool json, struct out *out)
 	struct timeline t;
 	int r = timeline_read(&t, a);
 	const char *broken = t.broken;
+	const size_t unread = r == 0 ? print_undos(a, json, &out->buf) : 0;
 
-	if (r == 0)
-		print_undos(a, json, &out->buf);
 	for (size_t i = 0; r == 0 && i < t.count; i++) {
 		struct period p = t.periods[i];
 
@@ -117,6 +121,11 @@ int report_periods(struct archive *a, bool json, struct out *out)
 	}
 	if (r == 0 && broken[0] != '\0')
 		r = err_set(KV_EDAMAGED, "%s", broken);
+	else if (r == 0 && unread != 0)
+		r = err_set(
+			KV_EDAMAGED,
+			"the list lacks undo files that cannot be read (%zu)",
+			unread);
 	timeline_release(&t);
 	return r;
 }

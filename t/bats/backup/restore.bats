@@ -288,6 +288,10 @@ has_expired() { ! kv-get "$1"; }
 	flip archive/000000000004.undo 20
 	run -65 kv-backup --verify archive
 	assert_output --partial 4.undo
+	truncate -s 20 archive/000000000004.undo
+	run -65 kv-backup --list archive
+	assert_line --regexp '^range'
+	assert_output --partial 4.undo
 	kv-backup --keep 1h archive
 }
 
