@@ -12,6 +12,9 @@
 
 #define KEYS_AT_ONCE 1000U
 
+/* Before it gathers more than this, an edit finds out whether the rest fits. */
+constexpr uint64_t UNMEASURED_BYTES = 256 << 20;
+
 struct change edit_change(const struct item *old, struct slice value)
 {
 	struct change c = {.key = old->key,
@@ -48,7 +51,7 @@ static int connect_once(const struct edit_many *m)
 	return *m->db == NULL ? kv_open(m->db, m->where) : 0;
 }
 
-static int edit_one(struct edit_many *m, const struct item *old)
+static int edit_one(struct edit_many *m, const struct item *old, bool gathers)
 {
 	char text[KEY_TEXT_MAX];
 	struct err_saved why;
@@ -69,15 +72,18 @@ static int edit_one(struct edit_many *m, const struct item *old)
 	}
 	c = edit_change(old, value);
 	r = write_size_add(&m->size, &c);
-	if (r == 0)
-		r = batch_add(&m->changes, &c);
+	if (r != 0 || !gathers)
+		return r;
+	r = batch_add(&m->changes, &c);
 	return r != 0 || !m->keeps_olds
 		       ? r
 		       : batch_add(&m->olds,
 				   &(struct change){.value = old->value});
 }
 
-int many_prepare(struct edit_many *m)
+/* Edits the keys after those that have been gathered. It ends early when their
+ * size exceeds `limit`. */
+static int edit_rest(struct edit_many *m, bool gathers, uint64_t limit)
 {
 	struct slice keys[KEYS_AT_ONCE];
 	struct request req = {.op = OP_MGET,
@@ -89,26 +95,42 @@ int many_prepare(struct edit_many *m)
 	struct reply reply, page;
 	int r = 0;
 
-	batch_clear(&m->changes);
-	batch_clear(&m->olds);
-	m->size = (struct write_size){m->where,
-				      .remedy = " (edit fewer keys at a time)"};
-	while (r == 0 && m->changes.count < m->keys.count &&
-	       (r = connect_once(m)) == 0) {
-		req.nkeys = MIN(req.nkeys, m->keys.count - m->changes.count);
+	for (size_t at = m->changes.count;
+	     r == 0 && at < m->keys.count && m->size.payload <= limit &&
+	     (r = connect_once(m)) == 0;
+	     at += req.nkeys) {
+		req.nkeys = MIN(req.nkeys, m->keys.count - at);
 		for (size_t i = 0; i < req.nkeys; i++)
-			keys[i] = m->keys.changes[m->changes.count + i].key;
+			keys[i] = m->keys.changes[at + i].key;
 		r = client_get_some(*m->db, &req, &reply);
 		arena_empty(&memory);
 		if (r == 0 && !reply_clone(&page, &reply, &memory))
 			r = err_no_memory("the values");
-		for (size_t i = 0; r == 0 && i < req.nkeys; i++) {
+		for (size_t i = 0;
+		     r == 0 && i < req.nkeys && m->size.payload <= limit; i++) {
 			page.items[i].key = keys[i];
-			r = edit_one(m, &page.items[i]);
+			r = edit_one(m, &page.items[i], gathers);
 		}
 	}
 	arena_release(&memory);
 	return r;
+}
+
+int many_prepare(struct edit_many *m)
+{
+	struct write_size gathered;
+	int r;
+
+	batch_clear(&m->changes);
+	batch_clear(&m->olds);
+	m->size = (struct write_size){m->where,
+				      .remedy = " (edit fewer keys at a time)"};
+	r = edit_rest(m, true, UNMEASURED_BYTES);
+	gathered = m->size;
+	if (r == 0)
+		r = edit_rest(m, false, UINT64_MAX);
+	m->size = gathered;
+	return r != 0 ? r : edit_rest(m, true, UINT64_MAX);
 }
 
 int many_write(struct edit_many *m)

@@ -56,13 +56,19 @@ int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
 	return client_ask(db, req, reply);
 }
 
+/* This is not sent to a server, which has a limit of its own. */
+constexpr size_t DIRECTORY_REPLY_MAX = 64 << 20;
+
 int client_get_some(kv *db, struct request *req, struct reply *reply)
 {
 	int r;
 
-	while ((r = client_ask_any_type(db, req, reply)) == KV_ETOOBIG &&
-	       req->nkeys > 1)
-		req->nkeys /= 2;
+	for (;; req->nkeys /= 2) {
+		req->reply_max = req->nkeys > 1 ? DIRECTORY_REPLY_MAX : 0;
+		r = client_ask_any_type(db, req, reply);
+		if (r != KV_ETOOBIG || req->nkeys <= 1)
+			break;
+	}
 	return r == 0 && reply->nitems != req->nkeys
 		       ? err_set(KV_EPROTO, "invalid reply to mget")
 		       : r;

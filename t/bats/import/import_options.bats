@@ -316,11 +316,15 @@ with_heap() (
 	kv-set --bulk --chunk 1 -p old: folder
 	run -65 with_heap 100 kv-mv -p old: new:
 	assert_output --partial '1152 MiB (rename a longer prefix'
+	kv-get -k -p old: >keys
+	run -65 with_heap 800 kv-edit --keys-from keys tr '\0' x
+	assert_output --partial '1152 MiB (edit fewer keys'
+	kv-edit --keys-from <(head -n 9 keys) tr '\0' x
+	assert_equal "$(head -n 10 keys | xargs -n 1 kv-get | tr -d 'x\n' | wc -c)" $((40 << 20))
 	start_server --max-line 100M
 	unset KV_DIR
 	run -65 kv-mv -p old: new:
 	assert_output --partial '1152 MiB (rename a longer prefix'
-	kv-get -k -p old: >keys
 	run -65 kv-edit --keys-from keys tr '\0' x
 	assert_output --partial 'max-line (edit fewer keys'
 	assert_equal "$(kv-get -c -p old:)" 30
