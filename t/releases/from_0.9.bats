@@ -22,14 +22,17 @@ setup() {
 	need_older
 }
 
-@test "a Raft cluster is upgraded under small writes and large batches" {
+@test "a Raft cluster is upgraded under writes, locks and jobs" {
 	upgrade
 	check_writes
+	[ "$(wc -l <added)" -gt 5 ]
+	check_users
 }
 
-@test "a masterless cluster is upgraded under small writes and large batches" {
+@test "a masterless cluster is upgraded under writes and locks" {
 	upgrade --mode masterless
 	check_writes
+	check_users
 }
 
 # repair_mixed [OPTION...] - n1 runs this release, and each kind repairs the other.

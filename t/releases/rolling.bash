@@ -39,6 +39,34 @@ start_writer() {
 	writers+=($!)
 }
 
+# start_users [OPTION...] - beside the writer, two clients take one lock in turn
+# and note its tokens. With Raft, a third adds jobs and runs them.
+start_users() {
+	touch tokens added ran
+	for _ in 1 2; do
+		until [ -e enough ]; do
+			kv-lock -w 10 guard printenv KV_LOCK_TOKEN || true
+		done >>tokens 2>>writer.log 3>&- &
+		writers+=($!)
+	done
+	[ $# -eq 0 ] || return 0
+	for ((i = 1; ; i++)); do
+		[ ! -e enough ] || break
+		! kv-queue add jobs: "$i" >/dev/null || echo "$i" >>added
+		kv-queue work --ttl 3 --arg jobs: echo || true
+	done >>ran 2>>writer.log 3>&- &
+	writers+=($!)
+}
+
+# check_users - after check_writes: the tokens only grew, and every job has run.
+check_users() {
+	[ "$(wc -l <tokens)" -gt 20 ]
+	sort -cnu tokens
+	[ -s added ] || return 0
+	kv-queue work --arg jobs: echo >>ran
+	assert_equal "$(comm -23 <(sort added) <(sort ran))" ''
+}
+
 clean_up() {
 	touch enough
 }
@@ -72,6 +100,7 @@ upgrade() {
 	await_leader n1
 	await_info n1 protocol "$older_protocol"
 	start_writer
+	start_users "$@"
 	await_writes
 
 	stop_node n1
