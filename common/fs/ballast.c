@@ -46,9 +46,10 @@ static int resize(struct file *f, uint64_t size, uint64_t room)
 	end = have + MIN(size - have, room);
 	/* From the start, because a sparse copy has holes. */
 	r = end != 0 ? file_allocate(f, 0, end) : 0;
-	/* Not all that counts as free can be allocated. */
-	for (uint64_t n = end - have; r == -ENOSPC && n >= sizeof(zeros);
-	     n /= 2) {
+	/* Not all that counts as free can be allocated, and a file's size may
+	 * be limited. */
+	for (uint64_t n = end - have;
+	     (r == -ENOSPC || r == -EFBIG) && n >= sizeof(zeros); n /= 2) {
 		end = have + n;
 		r = file_allocate(f, have, n);
 	}

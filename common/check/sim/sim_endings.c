@@ -5,6 +5,7 @@
 #include "check/sim/sim_documents.h"
 
 #include "check/sim/sim_impl.h"
+#include "store/log/store_log.h"
 
 #include <stdio.h>
 
@@ -130,6 +131,62 @@ static void fill_disks(struct sim_run *run)
 	       "writes did not resume after all keys were deleted");
 }
 
+/* Whether all members have the leader's data. Meanwhile, only one of them at a
+ * time may have been erased. */
+static bool all_have_caught_up(struct sim_net *net, void *arg)
+{
+	const struct sim_run *run = arg;
+	const unsigned leader = sim_leader(net);
+	unsigned erased = 0;
+	bool are_current = leader != 0;
+
+	for (unsigned i = 1; leader != 0 && i <= run->nodes; i++) {
+		const struct member *m = sim_member(net, leader, i);
+		const struct store *store = sim_store(net, i);
+
+		if (m == nullptr)
+			continue;
+		erased += !m->voter;
+		are_current &= m->voter && store != nullptr &&
+			       store_log_committed(store) ==
+				       store_appended(sim_store(net, leader));
+	}
+	if (erased > 1)
+		sim_break(net, "%u full followers were erased at once", erased);
+	return are_current;
+}
+
+/* A minority of the nodes have smaller disks, which fill up. When deletions
+ * have made the data fit, they catch up without any further space. */
+static void fill_followers(struct sim_run *run)
+{
+	char prefix[] = "filler:1";
+	const struct request delete = {.op = OP_DELETE,
+				       .range.prefix = slice_str(prefix),
+				       .has_range = true};
+	unsigned n = 0, leader, followers[SIM_NODES_MAX], count = 0;
+
+	while (n < 2 * FILLERS_MAX)
+		write_filler(run, n++);
+	sim_run_ms(run->net, 2000); /* the stores renew their reserves */
+	sim_await(run, all_have_caught_up, "the fillers were not replicated");
+	leader = writable_node(run);
+	for (unsigned i = 1; i <= run->nodes; i++)
+		if (i != leader && sim_member(run->net, leader, i) != nullptr)
+			followers[count++] = i;
+	for (unsigned i = 0; i < count / 2; i++)
+		sim_fill_disk(run, followers[i], SIMFS_IN_PLACE, 0);
+	/* The reserve of a follower takes the first of these. */
+	while (n < 3 * FILLERS_MAX)
+		write_filler(run, n++);
+	for (const char *digit = "1245"; *digit != '\0'; digit++) {
+		prefix[strlen(prefix) - 1] = *digit;
+		insist(run, &delete, "keys cannot be deleted");
+	}
+	sim_await(run, all_have_caught_up, "a full follower did not catch up");
+	sim_audit(run->net);
+}
+
 void sim_run_ending(struct sim_run *run)
 {
 	unsigned node = writable_node(run);
@@ -146,4 +203,6 @@ void sim_run_ending(struct sim_run *run)
 		fill_disks(run);
 	else if (run->solo)
 		damage_log(run);
+	else if (run->net->options.ballast)
+		fill_followers(run);
 }

@@ -12,6 +12,9 @@
 /* The node's own compaction has this long to make room. */
 constexpr uint64_t STUCK_MS = 6000;
 constexpr uint64_t ASK_AGAIN_MS = 2000;
+/* An erased node has this long to come back. After that it counts as down, and
+ * does not hold up the next one. */
+constexpr uint64_t RETURN_MS = 6000;
 
 /* A masterless node would lose its keys too, and they are not in this store. */
 void primary_ask_erasure(struct primary *p, uint64_t leader)
@@ -50,6 +53,8 @@ struct others {
 
 static struct others survey(const struct primary *p, uint64_t id)
 {
+	const bool is_awaited =
+		p->now < MAX(p->elected_ms, p->cramped.granted_ms) + RETURN_MS;
 	struct others others = {};
 	struct raft_status status;
 
@@ -66,7 +71,7 @@ static struct others survey(const struct primary *p, uint64_t id)
 			others.current +=
 				peer->id == status.id || peer->current;
 		else
-			others.has_learner |= peer->active && !peer->full;
+			others.has_learner |= is_awaited || peer->active;
 	}
 	return others;
 }
@@ -98,6 +103,7 @@ bool primary_may_erase(struct primary *p, const struct member *m,
 			       m->name);
 	else {
 		c->refused_ms = 0;
+		c->granted_ms = p->now;
 		return true;
 	}
 	c->refused_ms = p->now;

@@ -21,6 +21,7 @@ struct cramped {
 	/* Of a leader: why it last refused a repair, and when. */
 	char obstacle[160];
 	uint64_t refused_ms;
+	uint64_t granted_ms; /* when it last agreed to one */
 };
 
 void primary_ask_erasure(struct primary *p, uint64_t leader);

@@ -124,12 +124,16 @@ uint64_t store_import_capacity(struct store *s)
 	return s->space.sum.available + segments_used_bytes(&s->segs);
 }
 
-/* The import may fail. The node must then still be able to vote and compact. */
+/* The import may fail. The node must then still be able to vote and compact. An
+ * empty one erases the store, and so gives back more than it takes. */
 void store_import_claim(struct store *s, uint64_t bytes)
 {
-	space_claim(s, bytes, BALLAST_LOG);
+	const enum ballast_priority priority =
+		bytes == 0 ? BALLAST_COMPACTION : BALLAST_LOG;
+
+	space_claim(s, bytes, priority);
 	for (unsigned i = 1; i < IMPORT_INODES && s->space.lacks_inodes; i++)
-		(void)space_free(s, 0, BALLAST_LOG);
+		(void)space_free(s, 0, priority);
 }
 
 /* 0 or -errno. */
