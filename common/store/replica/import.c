@@ -120,8 +120,14 @@ uint64_t store_snapshot_bytes(const struct store *s)
 
 uint64_t store_import_capacity(struct store *s)
 {
+	uint64_t on_disk = 0;
+
+	/* A full node has more of its log in memory. */
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->state != SEGMENT_FORMING)
+			on_disk += seg->durable;
 	space_look(s);
-	return s->space.sum.available + segments_used_bytes(&s->segs);
+	return s->space.sum.available + on_disk;
 }
 
 /* The import may fail. The node must then still be able to vote and compact. An

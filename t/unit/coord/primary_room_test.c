@@ -265,10 +265,50 @@ static bool is_without_obstacle(void)
 	return *info(leader(), "repair_obstacle") == '\0';
 }
 
+static void delete_keys(unsigned from, unsigned to)
+{
+	for (unsigned n = from; n < to; n++) {
+		struct change c = {.kind = CHANGE_DELETE};
+		char key[16];
+
+		snprintf(key, sizeof(key), "key%u", n);
+		c.key = slice_str(key);
+		CHECK_INT(sim_call(net, leader(),
+				   &(struct request){.op = OP_DELETE,
+						     .changes = &c,
+						     .nchanges = 1},
+				   3000)
+				  ->code,
+			  0);
+	}
+}
+
+/* It holds entries in memory that it could not write. */
+static void a_full_follower_keeps_its_copy_while_the_data_does_not_fit(void)
+{
+	unsigned small, n = 0;
+	char id[32];
+
+	begin_with((struct sim_options){.members = 3, .ballast = true});
+	small = follower();
+	for (; n < 300; n++)
+		CHECK_INT(write_at(leader(), n), 0);
+	check_same(3);
+	fill(small, 0);
+	for (; n < 900; n++)
+		CHECK_INT(write_at(leader(), n), 0);
+	snprintf(id, sizeof(id), "%s", info(small, "node_id"));
+	delete_keys(0, 400);
+	sim_run_ms(net, 15000);
+	CHECK(strstr(info(leader(), "repair_obstacle"), "more disk space"));
+	CHECK_STR(info(small, "node_id"), id);
+	finish();
+}
+
 /* The follower lacks few entries, but has no room even for those. */
 static void a_full_follower_is_copied_anew_when_that_is_safe(void)
 {
-	char id[32], key[16];
+	char id[32];
 	unsigned small, other, n = 0;
 
 	begin_with((struct sim_options){.members = 3, .ballast = true});
@@ -284,19 +324,7 @@ static void a_full_follower_is_copied_anew_when_that_is_safe(void)
 	sim_run_ms(net, 15000);
 	CHECK(strstr(info(leader(), "repair_obstacle"), "more disk space"));
 	CHECK_STR(info(small, "node_id"), id);
-	for (n = 0; n < 500; n++) {
-		struct change c = {.kind = CHANGE_DELETE};
-
-		snprintf(key, sizeof(key), "key%u", n);
-		c.key = slice_str(key);
-		CHECK_INT(sim_call(net, leader(),
-				   &(struct request){.op = OP_DELETE,
-						     .changes = &c,
-						     .nchanges = 1},
-				   3000)
-				  ->code,
-			  0);
-	}
+	delete_keys(0, 500);
 	sim_crash(net, other, SIM_KILL);
 	sim_run_ms(net, 15000);
 	CHECK_STR(info(small, "node_id"), id);
@@ -308,6 +336,7 @@ static void a_full_follower_is_copied_anew_when_that_is_safe(void)
 }
 
 TEST_MAIN(T_FULL(a_full_follower_is_copied_anew_when_that_is_safe),
+	  T_FULL(a_full_follower_keeps_its_copy_while_the_data_does_not_fit),
 	  T_FULL(a_leader_hands_over_for_a_write_that_only_the_others_can_take),
 	  T_FULL(a_write_that_fits_nowhere_changes_the_leader_once),
 	  T_FULL(deleting_frees_inodes_while_a_node_is_down),
