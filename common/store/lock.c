@@ -18,11 +18,16 @@
 #include <unistd.h>
 
 /* What the last writer has left in DIR/lock; "" if there is no such file. */
-static void read_owner(struct fs *fs, const char *dir, char *text)
+/* Below 0: -errno, and the text is empty. */
+static int read_owner(struct fs *fs, const char *dir, char *text)
 {
+	int r;
+
 	memset(text, 0, FS_OWNER_MAX);
-	if (directory_read(fs, dir, "lock", text, FS_OWNER_MAX - 1) < 0)
+	r = directory_read(fs, dir, "lock", text, FS_OWNER_MAX - 1);
+	if (r < 0)
 		text[0] = '\0';
+	return r;
 }
 
 /* Whether a writer has the directory, and not readers or nobody. */
@@ -56,7 +61,8 @@ static const char *advise(const char *dir, char *owner)
 	pid_t pid = (pid_t)strtol(owner, NULL, 10);
 
 	if (dir_has_flag(dir, DIR_EMBEDDED))
-		return ", which is writing to it; try again, or wait longer "
+		return ", which is writing to it; try again, or let a client "
+		       "wait longer "
 		       "with -t. If it keeps a libkv handle open, close that, "
 		       "or start kv-serve before it";
 	if (path != NULL && access(path + 1, W_OK) != 0 && errno == EACCES)
@@ -74,7 +80,13 @@ static int refuse(struct fs *fs, const char *dir)
 	if (!has_writer(fs, dir))
 		return err_set(KV_ELOCKED,
 			       "'%s' is in use by a reader; try again", dir);
-	read_owner(fs, dir, text);
+	if (read_owner(fs, dir, text) == -EACCES)
+		return err_set(
+			KV_EPERM,
+			"permission denied: '%s' is in use, and you may not "
+			"read its files; share them too, as with chgrp -R "
+			"and chmod -R g+rwX",
+			dir);
 	advice = text[0] != '\0' ? advise(dir, text) : NULL;
 	if (advice == NULL)
 		return err_set(

@@ -195,45 +195,52 @@ static enum permission may_open(const struct accounts *a, uid_t uid)
 	return least;
 }
 
-static const char *judge(const struct accounts *a, struct account client)
+static const char *const reasons[ADMISSION_GRANTED] = {
+	[ADMISSION_CLOSED] =
+		"cannot determine the account of this client, which may have "
+		"closed its socket: wait for the reply, " SOCKET_OR_OPTIONS,
+	[ADMISSION_UNMAPPED] =
+		"cannot determine the account of this client in the server's "
+		"user namespace: " SOCKET_OR_OPTIONS,
+	[ADMISSION_UNKNOWN] =
+		"cannot tell whether this account may write to the store's "
+		"directory, because the user database does not have it in a "
+		"group that may: " SOCKET_OR_OPTIONS,
+	[ADMISSION_DENIED] = "this account may not write to the store's "
+			     "directory, or to its files: " OPTIONS,
+};
+
+static enum admission judge(const struct accounts *a, struct account client)
 {
 	enum permission permission;
 
 	if (client.state == ACCOUNT_KNOWN &&
 	    (client.uid == 0 || client.uid == geteuid()))
-		return NULL;
+		return ADMISSION_GRANTED;
 	permission = may_open(a, client.uid);
 	if (permission == PERMISSION_GRANTED)
-		return NULL;
-	if (client.state == ACCOUNT_CLOSED)
-		return "cannot determine the account of this client, which may "
-		       "have closed its socket: wait for the "
-		       "reply, " SOCKET_OR_OPTIONS;
-	if (client.state == ACCOUNT_UNMAPPED)
-		return "cannot determine the account of this client in the "
-		       "server's user namespace: " SOCKET_OR_OPTIONS;
-	if (permission == PERMISSION_UNKNOWN)
-		return "cannot tell whether this account may write to the "
-		       "store's directory, because the user database does not "
-		       "have it in a group that may: " SOCKET_OR_OPTIONS;
-	return "this account may not write to the store's directory: " OPTIONS;
+		return ADMISSION_GRANTED;
+	if (client.state != ACCOUNT_KNOWN)
+		return client.state == ACCOUNT_CLOSED ? ADMISSION_CLOSED
+						      : ADMISSION_UNMAPPED;
+	return permission == PERMISSION_UNKNOWN ? ADMISSION_UNKNOWN
+						: ADMISSION_DENIED;
 }
 
 static void log_refusal(struct accounts *a, struct account client,
-			const char *why)
+			enum admission why)
 {
-	const uint64_t now = clock_monotonic_ms(), denied = ++a->denied;
+	const uint64_t now = clock_monotonic_ms();
+	struct refusal_log *log = &a->logs[why];
 	char line[512], who[32] = "a client", others[64] = "";
-	uint64_t unlogged = 0;
+	uint64_t unlogged;
 	bool is_due;
 
 	pthread_mutex_lock(&a->mutex);
-	is_due = a->logged == 0 || now >= a->logged_ms + LOG_PAUSE_MS;
-	if (is_due) {
-		unlogged = denied - MIN(denied, a->logged + 1);
-		a->logged = denied;
-		a->logged_ms = now;
-	}
+	is_due = now >= log->due_ms;
+	unlogged = log->unlogged++;
+	if (is_due)
+		*log = (struct refusal_log){.due_ms = now + LOG_PAUSE_MS};
 	pthread_mutex_unlock(&a->mutex);
 	if (!is_due || a->log == NULL)
 		return;
@@ -244,15 +251,17 @@ static void log_refusal(struct accounts *a, struct account client,
 			       ", after %" PRIu64 " that were not logged",
 			       unlogged);
 	(void)snprintf(line, sizeof(line), "refused the requests of %s%s: %s",
-		       who, others, why);
+		       who, others, reasons[why]);
 	a->log(a->log_arg, line);
 }
 
 const char *accounts_refuse(struct accounts *a, struct account client)
 {
-	const char *why = judge(a, client);
+	const enum admission admission = judge(a, client);
 
-	if (why != NULL)
-		log_refusal(a, client, why);
-	return why;
+	if (admission == ADMISSION_GRANTED)
+		return NULL;
+	a->denied++;
+	log_refusal(a, client, admission);
+	return reasons[admission];
 }

@@ -23,6 +23,14 @@ struct account {
 	uid_t uid; /* NO_ACCOUNT unless it is known */
 };
 
+enum admission : uint8_t {
+	ADMISSION_CLOSED,
+	ADMISSION_UNMAPPED,
+	ADMISSION_UNKNOWN,
+	ADMISSION_DENIED,
+	ADMISSION_GRANTED,
+};
+
 struct accounts {
 	pthread_mutex_t mutex; /* for one query at a time, and for the log */
 	int netlink;	       /* -1: no account can be learnt */
@@ -32,8 +40,10 @@ struct accounts {
 	void (*log)(void *arg, const char *line); /* or NULL */
 	void *log_arg;
 	_Atomic uint64_t denied; /* connections, ever */
-	uint64_t logged;	 /* of those, as of the last line */
-	uint64_t logged_ms;
+	/* One for each reason, so that a frequent one hides no other. */
+	struct refusal_log {
+		uint64_t due_ms, unlogged;
+	} logs[ADMISSION_GRANTED];
 };
 
 /* `dir` may be NULL: only root and the server's own account are admitted. It

@@ -97,9 +97,15 @@ set_acl() {
 	assert_regex "$(ask "$port" PING)" 'cannot tell whether.*Unix socket.*--allow-local'
 	chmod 700 s
 	assert_regex "$(ask "$port" PING)" 'may not write'
-	assert_equal "$(server_info connections_denied)" 2
+	assert_regex "$(ask "$port" PING)" 'may not write'
+	assert_equal "$(server_info connections_denied)" 3
 	assert_equal "$(cat ./*log | grep -c 'refused the requests of user ID 65534: cannot tell')" 1
-	run ! grep -q 'may not write' ./*log
+	assert_equal "$(cat ./*log | grep -c 'may not write')" 1
+	chmod 600 s/*
+	chmod 777 s
+	cp "$BUILD/kv-set" .
+	run -77 as_nobody ./kv-set -t 0.1 -d s a 1
+	assert_output --partial 'chgrp -R'
 }
 
 # bats test_tags=full
