@@ -58,6 +58,17 @@ is_admitted() {
 	run ! is_admitted
 }
 
+@test "a group that is shut out does not get the permissions of the others" {
+	others_exist
+	start_server
+	chown 65534 s
+	chmod 705 .
+	is_admitted
+	chgrp 65534 .
+	run ! as_nobody ls "$PWD/s"
+	run ! is_admitted
+}
+
 # set_acl PATH USER GROUP MASK - the permissions of nobody, of its group and of the
 # mask; "-" for no entry. The owner has all, and the others none.
 set_acl() {
