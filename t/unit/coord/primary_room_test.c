@@ -286,19 +286,23 @@ static void delete_keys(unsigned from, unsigned to)
 /* It holds entries in memory that it could not write. */
 static void a_full_follower_keeps_its_copy_while_the_data_does_not_fit(void)
 {
-	unsigned small, n = 0;
-	char id[32];
+	static char value[200000];
+	char id[32], key[16];
+	unsigned small;
 
 	begin_with((struct sim_options){.members = 3, .ballast = true});
 	small = follower();
-	for (; n < 300; n++)
-		CHECK_INT(write_at(leader(), n), 0);
-	check_same(3);
-	fill(small, 0);
-	for (; n < 900; n++)
-		CHECK_INT(write_at(leader(), n), 0);
+	memset(value, 'v', sizeof(value) - 1);
+	for (unsigned n = 0; n < 60; n++) {
+		if (n == 20) {
+			check_same(3);
+			fill(small, 0);
+		}
+		snprintf(key, sizeof(key), "key%u", n);
+		CHECK_INT(outcome(begin_set(leader(), key, value)), 0);
+	}
 	snprintf(id, sizeof(id), "%s", info(small, "node_id"));
-	delete_keys(0, 400);
+	delete_keys(0, 28);
 	sim_run_ms(net, 15000);
 	CHECK(strstr(info(leader(), "repair_obstacle"), "more disk space"));
 	CHECK_STR(info(small, "node_id"), id);
@@ -335,8 +339,37 @@ static void a_full_follower_is_copied_anew_when_that_is_safe(void)
 	finish();
 }
 
+/* The data fits by the time that the follower first asks. */
+static void a_full_follower_waits_for_a_current_majority(void)
+{
+	unsigned small, other;
+	char id[32];
+
+	begin_with((struct sim_options){.members = 3, .ballast = true});
+	small = follower();
+	other = 6 - small - leader();
+	for (unsigned n = 0; n < 1000; n++)
+		CHECK_INT(write_at(leader(), n), 0);
+	check_same(3);
+	snprintf(id, sizeof(id), "%s", info(small, "node_id"));
+	fill(small, 0);
+	for (unsigned n = 1000; n < 1200; n++)
+		CHECK_INT(write_at(leader(), n), 0);
+	delete_keys(0, 500);
+	sim_run_ms(net, 1000);
+	sim_crash(net, other, SIM_KILL);
+	sim_run_ms(net, 15000);
+	CHECK(strstr(info(leader(), "repair_obstacle"), "2 other nodes"));
+	CHECK_STR(info(small, "node_id"), id);
+	CHECK_INT(sim_start(net, other), 0);
+	sim_run_ms(net, 15000);
+	check_same(3);
+	finish();
+}
+
 TEST_MAIN(T_FULL(a_full_follower_is_copied_anew_when_that_is_safe),
 	  T_FULL(a_full_follower_keeps_its_copy_while_the_data_does_not_fit),
+	  T_FULL(a_full_follower_waits_for_a_current_majority),
 	  T_FULL(a_leader_hands_over_for_a_write_that_only_the_others_can_take),
 	  T_FULL(a_write_that_fits_nowhere_changes_the_leader_once),
 	  T_FULL(deleting_frees_inodes_while_a_node_is_down),
