@@ -115,6 +115,40 @@ static void one_wrong_masterless_clock_changes_no_lifetime(void)
 	}
 }
 
+/* Only the middle key of the write has a deadline. */
+static void a_mixed_write_awaits_the_masterless_time(void)
+{
+	struct change changes[] = {
+		{.key = slice_str("abiding"), .value = slice_str("1")},
+		{.key = slice_str("expiring"), .value = slice_str("1")},
+		{.key = slice_str("lasting"), .value = slice_str("1")},
+	};
+	const struct request req = {
+		.op = OP_BULK_SET, .changes = changes, .nchanges = 3};
+	struct sim_op *op;
+	unsigned slow;
+
+	begin_with((struct sim_options){.members = 3, .masterless = true});
+	slow = follower();
+	sim_run_ms(net, 3000);
+	sim_skew(net, slow, -2 * HOUR_MS);
+	sim_partition(net, 1u << (slow - 1));
+	restart(slow);
+	sim_run_ms(net, 100);
+	changes[1].expires_ms = sim_wall_ms(&net->nodes[slow]) + TTL_MS;
+	op = sim_submit(net, slow, &req);
+	sim_run_ms(net, 100);
+	sim_heal(net);
+	if (outcome(op) != 0) {
+		changes[1].expires_ms = sim_wall_ms(&net->nodes[slow]) + TTL_MS;
+		CHECK_INT(outcome(sim_submit(net, slow, &req)), 0);
+	}
+	sim_run_ms(net, 2000);
+	CHECK(has(leader(), "expiring", "1"));
+	CHECK(has(leader(), "lasting", "1"));
+	finish();
+}
+
 /* The third node is down, and neither has ever heard its clock. */
 static void the_log_decides_between_two_clocks(void)
 {
@@ -343,6 +377,7 @@ static void a_slow_answer_settles_no_time(void)
 
 TEST_MAIN(T_FULL(one_wrong_clock_changes_no_lifetime),
 	  T_FULL(one_wrong_masterless_clock_changes_no_lifetime),
+	  T_FULL(a_mixed_write_awaits_the_masterless_time),
 	  T(the_log_decides_between_two_clocks),
 	  T(a_clock_that_stood_still_shortens_no_ttl),
 	  T(a_clock_that_leaves_an_agreement_is_wrong),
