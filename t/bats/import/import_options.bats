@@ -330,6 +330,17 @@ with_heap() (
 	assert_equal "$(kv-get -c -p old:)" 30
 }
 
+# The last two values are measured before they are gathered.
+@test "an edit that just fits does not count its measured values twice" {
+	start_server --max-line 350M
+	unset KV_DIR
+	printf 'k%s\n' {0..9} >keys
+	sed 's/$/\tv/' keys | kv-set --bulk
+	head -c 33M /dev/zero | tr '\0' x >large
+	kv-edit -t 60 --keys-from keys cat large
+	assert_equal "$(kv-get k9 | tr -d '\n' | wc -c)" $((33 << 20))
+}
+
 @test "of two delimiters that fit all rows, the one with more columns is taken" {
 	silent 'a;b;c,d\ne;f;g,h\n'
 	assert_equal "$(first)" '{"a":"e","b":"f","c,d":"g,h"}'
