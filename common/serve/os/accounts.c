@@ -173,6 +173,7 @@ static enum permission may_open(const struct accounts *a, uid_t uid)
 {
 	char copy[PATH_MAX], *path = copy;
 	enum permission least, next;
+	struct stat st;
 
 	if (a->dir == NULL)
 		return PERMISSION_DENIED;
@@ -180,8 +181,7 @@ static enum permission may_open(const struct accounts *a, uid_t uid)
 	/* In a directory that is open to all, only its files protect a store.
 	 */
 	if (least == PERMISSION_GRANTED &&
-	    permission_of(NO_ACCOUNT, a->dir, S_IRWXO, a->unmapped) ==
-		    PERMISSION_GRANTED) {
+	    (stat(a->dir, &st) != 0 || (st.st_mode & S_IRWXO) == S_IRWXO)) {
 		(void)snprintf(copy, sizeof(copy), "%s/lock", a->dir);
 		least = permission_of(uid, copy, S_IROTH | S_IWOTH,
 				      a->unmapped);

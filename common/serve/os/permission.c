@@ -112,12 +112,16 @@ struct acl_findings {
 	bool is_named, as_named;
 	bool is_member, as_member;
 	bool by_any_group, by_mask, as_other;
+	bool denies_some; /* a named user, or a group */
 };
 
 static void apply_rule(struct acl_findings *f, struct acl_rule rule, uid_t uid)
 {
 	const bool has_id = uid != NO_ACCOUNT && rule.id != NO_ACCOUNT;
 
+	if (rule.tag == ACL_USER || rule.tag == ACL_GROUP ||
+	    rule.tag == ACL_GROUP_OBJ)
+		f->denies_some |= !rule.grants;
 	switch (rule.tag) {
 	case ACL_USER_OBJ:
 		f->is_owner = has_id && rule.id == uid;
@@ -183,5 +187,8 @@ enum permission permission_of(uid_t uid, const char *path, mode_t wanted,
 		apply_rule(&findings, read_rule(entry, &st, wanted, unmapped),
 			   uid);
 	(void)acl_free(acl);
+	/* It may be the one account that is shut out. */
+	if (uid == NO_ACCOUNT && (findings.denies_some || !findings.by_mask))
+		return PERMISSION_DENIED;
 	return decide(&findings);
 }

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* It owns nothing, and is in no group. */
+/* An unknown account. It has only the permissions that all accounts have. */
 constexpr uid_t NO_ACCOUNT = (uid_t)-1;
 
 /* The kernel reports all IDs that a user namespace does not map as these two.

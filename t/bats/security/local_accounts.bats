@@ -150,6 +150,19 @@ set_acl() {
 	eventually grep -q 'refused the requests of a client.*wait for the reply' ./*log
 }
 
+@test "a closed client is refused if one group is shut out of a store that is open to others" {
+	others_exist
+	start_server
+	chmod 777 s
+	chmod 666 s/lock
+	chmod 705 .
+	kill -STOP "$server"
+	as_nobody bash -c 'echo "SET a 1" >"/dev/tcp/127.0.0.1/$1"' bash "$port"
+	kill -CONT "$server"
+	eventually grep -q 'refused the requests of a client' ./*log
+	run -1 kv-get -a "127.0.0.1:$port" a
+}
+
 has_accepted() { [ "$(server_info connections)" -gt 1 ]; }
 
 # bats test_tags=full
