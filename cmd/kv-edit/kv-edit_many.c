@@ -7,13 +7,16 @@
 #include "base/err.h"
 #include "client/client.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #define KEYS_AT_ONCE 1000U
 
-/* Before it gathers more than this, an edit finds out whether the rest fits. */
-constexpr uint64_t UNMEASURED_BYTES = 256 << 20;
+/* Further new values wait in a file, since the write may yet be too large. */
+constexpr uint64_t IN_MEMORY_MAX = 256 << 20;
 
 struct change edit_change(const struct item *old, struct slice value)
 {
@@ -51,7 +54,61 @@ static int connect_once(const struct edit_many *m)
 	return *m->db == NULL ? kv_open(m->db, m->where) : 0;
 }
 
-static int edit_one(struct edit_many *m, const struct item *old, bool gathers)
+static int spool_change(struct edit_many *m, struct change c)
+{
+	const size_t len = c.value.len;
+	int r;
+
+	if (m->first_spooled == SIZE_MAX) {
+		const int fd = spool_open("the new values");
+
+		if (fd < 0)
+			return fd;
+		out_init(&m->spool, fd, "a file in $TMPDIR");
+		m->first_spooled = m->changes.count;
+	}
+	buf_append_slice(&m->spool.buf, c.value);
+	c.value.len = 0;
+	r = batch_add(&m->changes, &c);
+	if (r == 0)
+		m->changes.changes[m->changes.count - 1].value.len = len;
+	m->spooled.len += len;
+	return r != 0 ? r : out_step(&m->spool);
+}
+
+/* Points the spooled changes at their values. */
+static int map_spool(struct edit_many *m)
+{
+	int r = out_flush(&m->spool);
+	const char *at;
+
+	if (r != 0 || m->spooled.len == 0)
+		return r;
+	at = mmap(nullptr, m->spooled.len, PROT_READ, MAP_PRIVATE, m->spool.fd,
+		  0);
+	if (at == MAP_FAILED)
+		return err_sys(errno, "cannot read the new values");
+	m->spooled.data = at;
+	for (size_t i = m->first_spooled; i < m->changes.count; i++) {
+		m->changes.changes[i].value.data = at;
+		at += m->changes.changes[i].value.len;
+	}
+	return 0;
+}
+
+static void drop_spool(struct edit_many *m)
+{
+	if (m->spooled.data != nullptr)
+		munmap((void *)(uintptr_t)m->spooled.data, m->spooled.len);
+	if (m->spool.name != nullptr)
+		close(m->spool.fd);
+	buf_release(&m->spool.buf);
+	m->spool = (struct out){};
+	m->spooled = (struct slice){};
+	m->first_spooled = SIZE_MAX;
+}
+
+static int edit_one(struct edit_many *m, const struct item *old)
 {
 	char text[KEY_TEXT_MAX];
 	struct err_saved why;
@@ -72,18 +129,17 @@ static int edit_one(struct edit_many *m, const struct item *old, bool gathers)
 	}
 	c = edit_change(old, value);
 	r = write_size_add(&m->size, &c);
-	if (r != 0 || !gathers)
-		return r;
-	r = batch_add(&m->changes, &c);
+	if (r == 0)
+		r = m->size.payload > IN_MEMORY_MAX
+			    ? spool_change(m, c)
+			    : batch_add(&m->changes, &c);
 	return r != 0 || !m->keeps_olds
 		       ? r
 		       : batch_add(&m->olds,
 				   &(struct change){.value = old->value});
 }
 
-/* Edits the keys after those that have been gathered. It ends early when their
- * size exceeds `limit`. */
-static int edit_rest(struct edit_many *m, bool gathers, uint64_t limit)
+int many_prepare(struct edit_many *m)
 {
 	struct slice keys[KEYS_AT_ONCE];
 	struct request req = {.op = OP_MGET,
@@ -95,42 +151,27 @@ static int edit_rest(struct edit_many *m, bool gathers, uint64_t limit)
 	struct reply reply, page;
 	int r = 0;
 
-	for (size_t at = m->changes.count;
-	     r == 0 && at < m->keys.count && m->size.payload <= limit &&
-	     (r = connect_once(m)) == 0;
-	     at += req.nkeys) {
-		req.nkeys = MIN(req.nkeys, m->keys.count - at);
+	batch_clear(&m->changes);
+	batch_clear(&m->olds);
+	drop_spool(m);
+	m->size = (struct write_size){m->where,
+				      .remedy = " (edit fewer keys at a time)"};
+	while (r == 0 && m->changes.count < m->keys.count &&
+	       (r = connect_once(m)) == 0) {
+		req.nkeys = MIN(req.nkeys, m->keys.count - m->changes.count);
 		for (size_t i = 0; i < req.nkeys; i++)
-			keys[i] = m->keys.changes[at + i].key;
+			keys[i] = m->keys.changes[m->changes.count + i].key;
 		r = client_get_some(*m->db, &req, &reply);
 		arena_empty(&memory);
 		if (r == 0 && !reply_clone(&page, &reply, &memory))
 			r = err_no_memory("the values");
-		for (size_t i = 0;
-		     r == 0 && i < req.nkeys && m->size.payload <= limit; i++) {
+		for (size_t i = 0; r == 0 && i < req.nkeys; i++) {
 			page.items[i].key = keys[i];
-			r = edit_one(m, &page.items[i], gathers);
+			r = edit_one(m, &page.items[i]);
 		}
 	}
 	arena_release(&memory);
-	return r;
-}
-
-int many_prepare(struct edit_many *m)
-{
-	struct write_size gathered;
-	int r;
-
-	batch_clear(&m->changes);
-	batch_clear(&m->olds);
-	m->size = (struct write_size){m->where,
-				      .remedy = " (edit fewer keys at a time)"};
-	r = edit_rest(m, true, UNMEASURED_BYTES);
-	gathered = m->size;
-	if (r == 0)
-		r = edit_rest(m, false, UINT64_MAX);
-	m->size = gathered;
-	return r != 0 ? r : edit_rest(m, true, UINT64_MAX);
+	return r == 0 && m->first_spooled != SIZE_MAX ? map_spool(m) : r;
 }
 
 int many_write(struct edit_many *m)
@@ -156,4 +197,5 @@ void many_release(struct edit_many *m)
 	batch_release(&m->keys);
 	batch_release(&m->changes);
 	batch_release(&m->olds);
+	drop_spool(m);
 }

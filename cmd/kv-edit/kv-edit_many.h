@@ -5,6 +5,7 @@
 #define CMD_KV_EDIT_MANY_H
 
 #include "cli/batch.h"
+#include "cli/out.h"
 #include "cli/write_size.h"
 #include "kv.h"
 
@@ -24,6 +25,11 @@ struct edit_many {
 	struct batch changes, olds;
 	bool keeps_olds;
 	struct write_size size; /* of the changes */
+
+	/* The values of the changes from `first_spooled` on are in a file. */
+	struct out spool;
+	struct slice spooled; /* its mapping */
+	size_t first_spooled;
 };
 
 /* Sorts the keys, and drops those that are repeated. */

@@ -581,7 +581,8 @@ static int bulk_load_fd(const struct kv_options *where, int fd,
 	}
 	batch_init(&l.batch);
 	progress_begin(&l.progress, options->progress_fd, size);
-	if (options->input.format == INPUT_FOLDER && options->chunk == 0)
+	if (options->input.format == INPUT_FOLDER && options->chunk == 0 &&
+	    !options->check_only && options->dry_run == NULL)
 		r = folder_measure(&options->input, &l.size);
 	if (r == 0)
 		r = load_checked(&l);

@@ -313,6 +313,7 @@ with_heap() (
 	truncate -s 40M folder/{10..39}
 	run -65 with_heap 100 kv-set --bulk folder
 	assert_output --partial '1152 MiB (use --chunk)'
+	kv-set --bulk --check-only folder
 	kv-set --bulk --chunk 1 -p old: folder
 	run -65 with_heap 100 kv-mv -p old: new:
 	assert_output --partial '1152 MiB (rename a longer prefix'
@@ -330,15 +331,17 @@ with_heap() (
 	assert_equal "$(kv-get -c -p old:)" 30
 }
 
-# The last two values are measured before they are gathered.
-@test "an edit that just fits does not count its measured values twice" {
+@test "an edit whose last values wait in a file runs its filter once for each" {
 	start_server --max-line 350M
 	unset KV_DIR
 	printf 'k%s\n' {0..9} >keys
 	sed 's/$/\tv/' keys | kv-set --bulk
 	head -c 33M /dev/zero | tr '\0' x >large
-	kv-edit -t 60 --keys-from keys cat large
-	assert_equal "$(kv-get k9 | tr -d '\n' | wc -c)" $((33 << 20))
+	kv-edit -t 60 --keys-from keys sh -c 'echo >>runs; cat large; wc -l <runs'
+	for n in 7 8 9; do
+		assert_equal "$(kv-get k$n | tr -d x)" $((n + 1))
+	done
+	assert_equal "$(kv-get k9 | tr -cd x | wc -c)" $((33 << 20))
 }
 
 @test "of two delimiters that fit all rows, the one with more columns is taken" {
