@@ -30,8 +30,9 @@ int client_get_some(kv *db, struct request *req, struct reply *reply);
 /* *has becomes false for a masterless cluster. Errors as client_ask(). */
 int client_has_queues(kv *db, bool *has);
 
-/* The same for whether the store is in Ceph. */
+/* The same for whether the store is in Ceph, or in a Raft cluster. */
 int client_is_in_ceph(kv *db, bool *is);
+int client_is_in_raft(kv *db, bool *is);
 
 /* Gets a key as a copy in `memory`, with its expiry time as it is stored. It
  * need not be found. KV_EDAMAGED; KV_EDATA: it holds a collection. */

@@ -376,6 +376,11 @@ int client_is_in_ceph(kv *db, bool *is)
 	return has_mode(db, "rados", is);
 }
 
+int client_is_in_raft(kv *db, bool *is)
+{
+	return has_mode(db, "primary", is);
+}
+
 int client_fence(kv *db)
 {
 	const char *name = getenv("KV_LOCK"), *token = getenv("KV_LOCK_TOKEN");

@@ -42,9 +42,10 @@ struct renewal {
 	pthread_mutex_t mutex; /* held while it asks */
 	bool over;	       /* of the two, one has ended */
 	kv *db;		       /* the thread's until `over` */
-	/* A read that times out would take `db` away from the node that renews.
-	 */
-	kv *reader; /* or NULL */
+	/* In a Raft cluster, a read can time out behind a large write. That
+	 * must not cost `db` its connection, so reads have their own. */
+	kv *reader;	/* or NULL */
+	bool shares_db; /* it is no such cluster */
 	const struct kv_options *where;
 	struct client_lock lock;  /* with a holder of its own */
 	_Atomic uint64_t from_ms; /* when the last good renewal was sent */
@@ -130,22 +131,38 @@ static void end_renewal(struct renewal *r)
 	free(r);
 }
 
-static bool is_cancelled(struct renewal *n)
+static void open_reader(struct renewal *n, unsigned timeout_ms)
 {
 	struct kv_options where = *n->where;
-	bool cancelled;
+	bool is_raft;
 
-	where.timeout_ms = (unsigned)MAX(n->lock.ttl_ms / 12, 1);
+	where.timeout_ms = timeout_ms;
 	where.read_only = true;
 	where.create = false;
-	if (n->reader == NULL && kv_open(&n->reader, &where) != 0)
-		return false;
-	cancelled = lock_job_is_cancelled(n->reader, &n->lock);
-	/* A snapshot of a directory shows nothing later. */
-	if (client_is_embedded(n->reader)) {
-		kv_close(n->reader);
-		n->reader = NULL;
-	}
+	n->shares_db = open_named_dir(&where) != NULL;
+	if (n->shares_db || kv_open(&n->reader, &where) != 0 ||
+	    client_is_in_raft(n->reader, &is_raft) != 0 || is_raft)
+		return;
+	kv_close(n->reader);
+	n->reader = NULL;
+	n->shares_db = true;
+}
+
+/* It gives up on a server that hangs in time for the next renewal. */
+static bool is_cancelled(struct renewal *n)
+{
+	const unsigned timeout_ms = (unsigned)MAX(n->lock.ttl_ms / 12, 1);
+	const unsigned usual_ms = client_timeout_ms(n->db);
+	bool cancelled;
+
+	if (n->reader == NULL && !n->shares_db)
+		open_reader(n, timeout_ms);
+	if (!n->shares_db)
+		return n->reader != NULL &&
+		       lock_job_is_cancelled(n->reader, &n->lock);
+	client_set_timeout(n->db, timeout_ms);
+	cancelled = lock_job_is_cancelled(n->db, &n->lock);
+	client_set_timeout(n->db, usual_ms);
 	return cancelled;
 }
 

@@ -350,6 +350,20 @@ exists() { kv-get "$1" >/dev/null; }
 	ended 0 "$worker"
 }
 
+has_connections() { [ "$(server_info connections)" = "$1" ]; }
+
+@test "a long job takes one connection to a solo server, and can be cancelled" {
+	unset KV_DIR
+	start_server
+	kv-set q:a x
+	worker --lease 3 q: sh -c 'echo >held; exec sleep 600'
+	await_fifo held
+	run -1 kv-lock -w 2.5 q:a true
+	eventually has_connections 2
+	kv-queue cancel q: q:a
+	ended 0 "$worker"
+}
+
 @test "add --new skips what is repeated, waiting, dead or done in this queue" {
 	odd=$'b\xff' quoted=$'"c\\\t'
 	printf '%s\n' 'done' "$odd" "$quoted" dead failed | kv-queue add --lines q:
