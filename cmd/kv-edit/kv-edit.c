@@ -212,6 +212,8 @@ static int edit_once(struct job *job)
 
 	if (r == 0 && job->list == NULL)
 		r = transform(job);
+	if (r == 0)
+		r = member_edits_check(&job->members);
 	if (r != 0 || job->dry_run)
 		return r;
 	return job->list != NULL ? many_write(&job->many) : write_value(job);

@@ -10,10 +10,12 @@
 #include "base/text.h"
 #include "proto/json/json_read.h"
 #include "search/text/json_values.h"
+#include "search/text/scalar.h"
 #include "txn/request.h"
 #include "txn/where.h"
 
 #include <stdlib.h>
+#include <utf8proc.h>
 
 struct member_edit {
 	struct slice written; /* the path */
@@ -21,6 +23,11 @@ struct member_edit {
 	struct where_word names[JSON_PATH_NAMES_MAX];
 	uint64_t paths[JSON_PATH_NAMES_MAX + 1]; /* of the first i names */
 	struct buf value;			 /* JSON; empty: it is unset */
+	bool is_numeral; /* that is a number, which may be a code */
+	/* For each name: whether a record has had it, and how the first has
+	 * written it that had it in another case. */
+	bool is_seen[JSON_PATH_NAMES_MAX];
+	char *other_case[JSON_PATH_NAMES_MAX];
 };
 
 /* ---- options ---- */
@@ -91,13 +98,18 @@ int member_edits_add(struct member_edits *edits, const char *arg, bool sets)
 		buf_append_slice(&e->value, w.operand.text);
 	else
 		write_word(&e->value, w.operand);
+	e->is_numeral =
+		scalar_parse_decimal(buf_slice(&e->value), &(struct decimal){});
 	return buf_failed(&e->value) ? err_no_memory("the options") : 0;
 }
 
 void member_edits_release(struct member_edits *edits)
 {
-	for (size_t i = 0; i < edits->n; i++)
+	for (size_t i = 0; i < edits->n; i++) {
 		buf_release(&edits->list[i].value);
+		for (size_t k = 0; k < edits->list[i].n; k++)
+			free(edits->list[i].other_case[k]);
+	}
 	free(edits->list);
 	buf_release(&edits->room);
 }
@@ -105,7 +117,7 @@ void member_edits_release(struct member_edits *edits)
 /* ---- values, which are valid JSON ---- */
 
 struct splicing {
-	const struct member_edit *edit;
+	struct member_edit *edit;
 	const char *copied, *end; /* the text before `copied` is in `out` */
 	struct buf *out;
 	bool is_blocked; /* a scalar is where an object has to be */
@@ -167,6 +179,53 @@ static size_t depth_of(const struct member_edit *e, size_t depth,
 	return 0;
 }
 
+static bool differs_in_case(struct slice a, struct slice b)
+{
+	while (a.len != 0 && b.len != 0) {
+		utf8proc_int32_t x, y;
+		const utf8proc_ssize_t n = utf8proc_iterate(
+			(const uint8_t *)a.data, (utf8proc_ssize_t)a.len, &x);
+		const utf8proc_ssize_t m = utf8proc_iterate(
+			(const uint8_t *)b.data, (utf8proc_ssize_t)b.len, &y);
+
+		if (n <= 0 || m <= 0 ||
+		    utf8proc_tolower(x) != utf8proc_tolower(y))
+			return false;
+		a = slice_from(a, (size_t)n);
+		b = slice_from(b, (size_t)m);
+	}
+	return a.len == b.len;
+}
+
+static void note_name(struct splicing *s, size_t depth, size_t reached,
+		      const struct member_text *m)
+{
+	struct member_edit *e = s->edit;
+	const struct slice name =
+		slice_of(m->name + 1, (size_t)(m->name_end - m->name) - 2);
+
+	e->is_seen[depth] |= reached != 0;
+	if (e->is_seen[depth] || e->other_case[depth] != NULL ||
+	    e->names[depth].quote != 0 ||
+	    !differs_in_case(name, e->names[depth].text))
+		return;
+	e->other_case[depth] = strndup(name.data, name.len);
+	s->out->failed |= e->other_case[depth] == NULL;
+}
+
+/* A commit like 4817e31 reads as a number, but the one before it shows that the
+ * member has text. */
+static void replace_value(struct splicing *s, const struct member_text *m)
+{
+	const bool quotes = s->edit->is_numeral && *m->value == '"' &&
+			    m->end - m->value > 2;
+
+	cut(s, m->value, m->end);
+	buf_append(s->out, "\"", quotes);
+	buf_append_slice(s->out, buf_slice(&s->edit->value));
+	buf_append(s->out, "\"", quotes);
+}
+
 static const char *edit_value(struct splicing *s, const char *at, size_t depth);
 
 /* A member goes with the comma before it, or if it is the first, that after it.
@@ -205,14 +264,13 @@ static const char *edit_object(struct splicing *s, const char *at, size_t depth)
 		m.end = reached != 0 && reached < e->n
 				? edit_value(s, m.value, reached)
 				: json_skip_value(m.value, s->end, NULL);
+		note_name(s, depth, reached, &m);
 		found |= reached != 0;
 		has_kept |= reached != e->n;
-		if (reached == e->n && e->value.len == 0) {
+		if (reached == e->n && e->value.len == 0)
 			remove_member(s, &m, before);
-		} else if (reached == e->n) {
-			cut(s, m.value, m.end);
-			buf_append_slice(s->out, buf_slice(&e->value));
-		}
+		else if (reached == e->n)
+			replace_value(s, &m);
 		at = json_skip_space(m.end, s->end);
 	}
 	if (!found && e->value.len != 0)
@@ -239,8 +297,7 @@ static const char *edit_value(struct splicing *s, const char *at, size_t depth)
 	return at + 1;
 }
 
-static int apply(const struct member_edit *e, struct slice value,
-		 struct buf *out)
+static int apply(struct member_edit *e, struct slice value, struct buf *out)
 {
 	struct splicing s = {e, value.data, value.data + value.len, .out = out};
 	const char *at = text_without_bom(value).data;
@@ -280,4 +337,25 @@ int member_edits_apply(struct member_edits *edits, struct slice value,
 		value = buf_slice(out);
 	}
 	return r;
+}
+
+int member_edits_check(const struct member_edits *edits)
+{
+	char shown[2][KEY_TEXT_MAX];
+
+	for (size_t k = 0; k < edits->n; k++) {
+		const struct member_edit *e = &edits->list[k];
+
+		for (size_t i = 0; i < e->n; i++)
+			if (!e->is_seen[i] && e->other_case[i] != NULL)
+				return err_set(
+					KV_EDATA,
+					"no value has the member '%s'; did you "
+					"mean '%s'? If not, put the name in "
+					"double quotes",
+					key_text(e->names[i].text, shown[0]),
+					key_text(slice_str(e->other_case[i]),
+						 shown[1]));
+	}
+	return 0;
 }

@@ -23,4 +23,7 @@ void member_edits_release(struct member_edits *edits);
 int member_edits_apply(struct member_edits *edits, struct slice value,
 		       struct buf *result);
 
+/* After all values. KV_EDATA: none had a name that one had in another case. */
+int member_edits_check(const struct member_edits *edits);
+
 #endif

@@ -143,7 +143,7 @@ static void add_query_options(struct options *o, struct search_command *job)
 		{"max", 0, "PATH", "likewise, its greatest", .take = take_max,
 		 .repeats = true},
 		{"columns", 0, "PATH,...",
-		 "print these members; " KEY_COLUMN
+		 "print these members; " WHERE_KEY
 		 " is the key, and * all members",
 		 .take = take_columns, .repeats = true},
 		{"similar", 0, NULL, "find the values most similar to TEXT",
@@ -277,7 +277,7 @@ static int choose_table(struct search_command *job)
 	t->snippets = job->search.snippets;
 	job->search.values |= t->ncolumns != 0;
 	return t->ncolumns == 0 && job->formats.csv
-		       ? table_add_columns(t, KEY_COLUMN)
+		       ? table_add_columns(t, WHERE_KEY)
 		       : 0;
 }
 

@@ -49,6 +49,8 @@ static int take_example(void *arg, const struct kv_group *group)
 	const char *quote = group->is_string ? "\"" : "";
 	char shown[KEY_TEXT_MAX];
 
+	if (group->value_len == 0)
+		return 0;
 	buf_printf(arg, "; the most frequent there is %s%s%s", quote,
 		   key_text(slice_of(group->value, group->value_len), shown),
 		   quote);

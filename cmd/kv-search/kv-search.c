@@ -5,7 +5,6 @@
 
 #include "arguments.h"
 #include "hints.h"
-#include "members.h"
 #include "proto/json/json.h"
 
 #include <inttypes.h>
@@ -61,10 +60,8 @@ static int explain_reply_limit(void)
 		err_text());
 }
 
-static int ignore_hit(void *arg, const struct kv_hit *hit)
+static int ignore_sum(void *, const struct kv_sum *)
 {
-	(void)arg;
-	(void)hit;
 	return 0;
 }
 
@@ -80,7 +77,7 @@ static int find_columns(void *arg, const struct kv_hit *hit)
 }
 
 /* No match has the member. If no other value has it either, the store refuses
- * to sort by it, and suggests a name. */
+ * to add it up, and suggests a name. */
 static int check_column(const struct search_command *job, kv *db,
 			const struct table_column *c)
 {
@@ -88,26 +85,26 @@ static int check_column(const struct search_command *job, kv *db,
 				      .prefix_len = job->search.prefix_len,
 				      .limit = 1};
 	struct client_search what = {.options = &one, .nwhere = 1};
-	struct buf name = {0}, order = {0};
+	struct buf exists = {0};
 	const char *condition;
 	uint64_t total = 0;
 	int r;
 
-	members_name(&name, c->path);
-	json_write_string(&order, buf_slice(&name));
-	buf_append_char(&order, '\0');
-	condition = order.data;
+	if (c->path.quote != 0 || c->path.has_quoted_names)
+		return 0;
+	json_write_string(&exists, c->path.text);
+	buf_append_char(&exists, '\0');
+	condition = exists.data;
 	what.where = &condition;
-	r = buf_failed(&name) || buf_failed(&order)
-		    ? err_no_memory("the columns")
-		    : client_search(db, &what, NULL, NULL, &total);
+	r = buf_failed(&exists) ? err_no_memory("the columns")
+				: client_search(db, &what, NULL, NULL, &total);
 	if (r == 0 && total == 0) {
-		what.nwhere = 0;
-		what.sort = slice_str(condition);
-		r = client_search(db, &what, ignore_hit, NULL, NULL);
+		what = (struct client_search){.options = &one,
+					      .sum = c->path.text,
+					      .on_sum = ignore_sum};
+		r = client_search(db, &what, NULL, NULL, NULL);
 	}
-	buf_release(&name);
-	buf_release(&order);
+	buf_release(&exists);
 	return r;
 }
 

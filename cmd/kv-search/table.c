@@ -93,7 +93,7 @@ int table_add_columns(struct table *t, const char *list)
 		list += strspn(list, " ");
 		path = slice_of(list, path_length(list));
 		r = where_parse_path(path, &c.path);
-		c.is_key = slice_eq(path, slice_str(KEY_COLUMN));
+		c.is_key = where_is_key(c.path);
 		c.is_star = slice_eq(path, slice_str("*"));
 		if (r == 0)
 			r = add_column(t, c);

@@ -11,9 +11,6 @@
 #include "search/text/json_values.h"
 #include "txn/where.h"
 
-/* The column that holds the key. */
-#define KEY_COLUMN "@key"
-
 struct table_column {
 	struct where_word path;
 	uint64_t hash;

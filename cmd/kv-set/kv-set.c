@@ -380,10 +380,14 @@ static int check_input(const struct job *job)
 	if (o->ragged && o->format != INPUT_CSV)
 		return err_set(KV_EUSAGE,
 			       "--ragged requires --bulk --format csv");
-	if ((o->header != NULL || o->types.n != 0) && o->format != INPUT_CSV)
+	if (o->header != NULL && o->format != INPUT_CSV)
+		return err_set(KV_EUSAGE,
+			       "--header requires --bulk --format csv");
+	if (o->types.n != 0 && o->format != INPUT_CSV &&
+	    o->format != INPUT_JSON)
 		return err_set(
 			KV_EUSAGE,
-			"--header and --type require --bulk --format csv");
+			"--type requires --bulk with CSV or JSON records");
 	if (o->encoding != NULL && (mode_of(job) != BULK || o->redis != NULL ||
 				    o->format >= INPUT_NUL))
 		return err_set(KV_EUSAGE,

@@ -278,6 +278,22 @@ static int write_nul(struct buf *out, struct slice key,
 
 /* ---- CSV ---- */
 
+/* Of the e-05 that ends 1.5e-05; or 0. Without a digit before it, E5 is a cell.
+ */
+static size_t exponent_length(struct slice s)
+{
+	struct slice rest = slice_strip_end(s, "0123456789");
+
+	if (rest.len == s.len || rest.len == 0)
+		return 0;
+	rest.len -= byte_is_among(rest.data[rest.len - 1], "+-");
+	return rest.len > 2 && (rest.data[rest.len - 1] | 0x20) == 'e' &&
+			       byte_is_among(rest.data[rest.len - 2],
+					     "0123456789")
+		       ? s.len - rest.len + 1
+		       : 0;
+}
+
 /* A spreadsheet evaluates a cell with one of these in front, unless it is a
  * negative amount. Some skip spaces first. */
 static bool may_be_formula(struct slice s)
@@ -298,6 +314,7 @@ static bool may_be_formula(struct slice s)
 		end--;
 	if (s.data[end - 1] != ' ')
 		end = s.len;
+	end -= exponent_length(slice_of(s.data, end));
 	for (size_t i = 1; i < end; i++)
 		is_number &= (signed char)s.data[i] < 0 ||
 			     (s.data[i] != '\0' &&
@@ -344,6 +361,35 @@ static inline bytes16 needs_quotes(bytes16 v)
 	       (v == '\r') | (v == '\n') | (v == '\0');
 }
 
+static inline bytes16 may_end_cell(bytes16 v)
+{
+	return (v == ';') | (v == '\n');
+}
+
+/* Where the separator is a semicolon, a spreadsheet ignores the quotes of all
+ * but the first cell of a row. A new cell then begins within the text. */
+static void write_safe_text(struct buf *out, struct slice s)
+{
+	for (bool is_first = true; is_first || s.len != 0; is_first = false) {
+		const size_t len = (size_t)(byte_scan(s.data, s.data + s.len,
+						      may_end_cell) -
+					    s.data);
+		const size_t next = len + (len != s.len);
+		struct slice cell = slice_of(s.data, len);
+
+		if (len != s.len && s.data[len] == '\n')
+			cell = slice_strip_end(cell, "\r");
+		/* The doubled quote before a formula reads as an empty string.
+		 */
+		while (!is_first && cell.len != 0 && *cell.data == '"')
+			cell = slice_from(cell, 1);
+		if (may_be_formula(is_first ? s : cell))
+			buf_append_char(out, '\'');
+		write_csv_text(out, slice_of(s.data, next), false);
+		s = slice_from(s, next);
+	}
+}
+
 void record_csv_cell(struct buf *out, struct slice s, bool exact)
 {
 	bool quotes = s.len == 0 || s.data[0] == ' ' ||
@@ -352,9 +398,10 @@ void record_csv_cell(struct buf *out, struct slice s, bool exact)
 			      s.data + s.len;
 
 	buf_append(out, "\"", quotes);
-	if (!exact && may_be_formula(s))
-		buf_append_char(out, '\'');
-	write_csv_text(out, s, exact);
+	if (exact)
+		write_csv_text(out, s, true);
+	else
+		write_safe_text(out, s);
 	buf_append(out, "\"", quotes);
 }
 
@@ -371,7 +418,10 @@ static void write_csv(struct buf *out, const struct item *item, bool keys_only,
 	}
 	if (is_part) {
 		json_elements_write(&json, &p);
-		write_csv_text(out, buf_slice(&json), exact);
+		if (exact)
+			write_csv_text(out, buf_slice(&json), true);
+		else
+			write_safe_text(out, buf_slice(&json));
 		out->failed |= json.failed;
 		buf_release(&json);
 	} else if (!keys_only) {

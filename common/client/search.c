@@ -9,8 +9,10 @@
 #include "client/search_walk.h"
 #include "client/transport.h"
 #include "proto/json/json.h"
+#include "search/text/relative.h"
 #include "txn/query.h"
 #include "txn/vector.h"
+#include "txn/where.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -199,6 +201,18 @@ static int take_filters(struct search_query *q,
 				 "conditions and paths must be UTF-8");
 }
 
+static int make_calendar(struct search_query *q, struct buf *calendar)
+{
+	struct where w;
+
+	for (size_t i = 0; i < q->nwhere; i++)
+		if (where_parse(q->where[i], &w) == 0 && w.operand.quote == 0 &&
+		    !where_is_pattern(w.op))
+			relative_add(calendar, w.operand.text);
+	q->calendar = buf_slice(calendar);
+	return buf_failed(calendar) ? err_no_memory("the conditions") : 0;
+}
+
 static int choose_similarity(struct search_query *q, const struct kv_search *s)
 {
 	q->kind = s != NULL && s->hybrid ? SEARCH_BOTH : SEARCH_SIMILAR;
@@ -289,6 +303,7 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 	const struct kv_search *s = what->options;
 	struct search_query q = query_of(s, what->text.data, what->text.len);
 	struct slice where[SEARCH_WHERE_MAX];
+	struct buf calendar = {};
 	int r = what->similar ? choose_similarity(&q, s) : 0;
 
 	q.where = where;
@@ -309,11 +324,14 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		r = err_set(KV_EUSAGE,
 			    "this function counts by one whole member; quote a "
 			    "name that has a comma or parentheses");
-	if (r != 0)
-		return r;
-	return fn != NULL && total == NULL
-		       ? walk_and_search(db, &q, what, fn, arg)
-		       : search(db, &q, what, fn, arg, total);
+	if (r == 0)
+		r = make_calendar(&q, &calendar);
+	if (r == 0)
+		r = fn != NULL && total == NULL
+			    ? walk_and_search(db, &q, what, fn, arg)
+			    : search(db, &q, what, fn, arg, total);
+	buf_release(&calendar);
+	return r;
 }
 
 int kv_search_full_text(kv *db, const void *query, size_t query_len,

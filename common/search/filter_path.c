@@ -53,6 +53,8 @@ static uint64_t members_of(const struct search_query *q)
 	bits = members_in(&by) | members_in(&summaries);
 	for (size_t i = 0; i < q->nwhere; i++)
 		if (where_parse(q->where[i], &w) == 0) {
+			if (where_is_key(w.path))
+				return 0;
 			bits |= members_at(w.path);
 			narrows |= !where_is_pattern(w.op);
 		}

@@ -27,7 +27,7 @@
 #define SETTINGS_MAX (SETTINGS_HEADER + 1 + LANGUAGE_MAX)
 
 /* Part of the signature: raise it when the terms of a value change. */
-#define INDEXER_REVISION " revision 4"
+#define INDEXER_REVISION " revision 5"
 
 struct load_job {
 	struct job job;

@@ -376,8 +376,9 @@ static int check_field(struct secondary_search *s, struct search_query *query)
 		r = find_answer(&s->scope, &s->engine->embedder, s->like,
 				&anywhere);
 	if (r == 0)
-		r = anywhere.result.total != 0 ? names_refuse(&s->scope, name)
-					       : names_check(&s->scope, name);
+		r = anywhere.result.total != 0
+			    ? names_refuse(&s->scope, name)
+			    : names_check(&s->scope, name, false);
 	answer_release(&anywhere);
 	return r;
 }
@@ -396,7 +397,8 @@ static int run_query(struct secondary_search *s)
 	if (r == 0)
 		r = find_answer(scope, &s->engine->embedder, s->like,
 				&s->answer);
-	if (r == 0 && query.field.len != 0 && s->answer.result.total == 0)
+	if (r == 0 && query.field.len != 0 && s->answer.result.total == 0 &&
+	    !where_quotes_a_name(asked->field))
 		r = check_field(s, &query);
 	select_release(scope);
 	scope->query = asked;

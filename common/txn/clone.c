@@ -43,15 +43,25 @@ static void copy_slices(struct copier *c, struct clone *clone)
 {
 	struct request *req = &clone->req;
 	struct slice *const all[] = {
-		&req->source.raw,    &req->range.prefix,
-		&req->range.from,    &req->range.to,
-		&req->cursor,	     &req->lock,
-		&req->once.client,   &clone->search.text,
-		&clone->search.like, &clone->search.prefix,
-		&clone->search.mark, &clone->search.unmark,
-		&clone->search.near, &clone->search.field,
-		&clone->search.sort, &clone->search.count_by,
-		&clone->search.sum,  &clone->search.summaries,
+		&req->source.raw,
+		&req->range.prefix,
+		&req->range.from,
+		&req->range.to,
+		&req->cursor,
+		&req->lock,
+		&req->once.client,
+		&clone->search.text,
+		&clone->search.like,
+		&clone->search.prefix,
+		&clone->search.mark,
+		&clone->search.unmark,
+		&clone->search.near,
+		&clone->search.field,
+		&clone->search.sort,
+		&clone->search.count_by,
+		&clone->search.sum,
+		&clone->search.summaries,
+		&clone->search.calendar,
 	};
 
 	c->used = c->raw.len;

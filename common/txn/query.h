@@ -16,11 +16,10 @@
  * The language of a query (SEARCH_WORDS, SEARCH_BOTH):
  *
  *	python programming	both words, anywhere in the value
- *	python OR java		either; a row of words binds more tightly
- *	python NOT java		also: python -java
- *	"machine learning"	a phrase: the words one behind the other
- *	prog*			words that begin like this
- *	(java OR python) code	brackets
+ *	python OR java		either, also with |; a row of words binds
+ * tighter python NOT java		also: python -java "machine learning"
+ *	a phrase: the words one behind the other prog*			words
+ * that begin like this (java OR python) code	brackets
  *
  * Upper and lower case, accents and compatibility forms make no difference.
  * What is written without a space between is a phrase: e-mail finds "e-mail"
@@ -76,6 +75,8 @@ struct search_query {
 	 */
 	struct slice *where;
 	size_t nwhere;
+	/* What words like today mean in them: see search/text/relative.h. */
+	struct slice calendar;
 	/* Bit i: where[i] is an alternative to the condition before it. */
 	uint32_t alternatives;
 	/* SEARCH_WORDS: the order of the hits (struct where_order). Or the

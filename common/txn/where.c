@@ -170,19 +170,6 @@ static const char *take_operand(struct slice rest, struct where *w)
 	return rest.len != 0 ? "there is text after the quoted value" : NULL;
 }
 
-/* As in "a is null". */
-static bool is_phrase(struct slice path)
-{
-	while (path.data != NULL) {
-		struct where_word name = where_take_name(&path);
-
-		if (name.quote == 0 &&
-		    find_any(name.text, WHITE_SPACE) != name.text.len)
-			return true;
-	}
-	return false;
-}
-
 static const char *take_condition(struct slice rest, struct where *w)
 {
 	bool negated = accept(&rest, "!");
@@ -193,7 +180,7 @@ static const char *take_condition(struct slice rest, struct where *w)
 	w->op = negated ? WHERE_MISSING : take_operator(&rest);
 	if (w->op >= WHERE_EQ)
 		return take_operand(rest, w);
-	if (rest.len != 0 || (w->path.quote == 0 && is_phrase(w->path.text)))
+	if (rest.len != 0)
 		return "expected PATH, !PATH, or PATH and a value with =, !=, "
 		       "~, !~, "
 		       "<, <=, > or >= between them";

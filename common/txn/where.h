@@ -58,6 +58,14 @@ struct where_order {
 	} keys[WHERE_ORDER_MAX];
 };
 
+/* In a condition or a list of columns, this name stands for the key. */
+#define WHERE_KEY "@key"
+
+static inline bool where_is_key(struct where_word path)
+{
+	return path.quote == 0 && slice_eq(path.text, slice_str(WHERE_KEY));
+}
+
 static inline bool where_is_pattern(enum where_op op)
 {
 	return op == WHERE_LIKE || op == WHERE_UNLIKE;

@@ -11,6 +11,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 #define SAMPLE_LINES 32u
 #define SAMPLE_BYTES (1u << 20)
@@ -523,6 +524,56 @@ static void vote(const struct csv_row *row, const unsigned char *below,
 	out->has_data |= has_placeholder && out->votes < 2;
 }
 
+/* Whether there are enough cells in that column below a row, and each is there
+ * at least twice. `at` is the end of the row. */
+static bool has_only_repeats(const struct sample *sample,
+			     struct csv_dialect dialect, size_t at,
+			     size_t column)
+{
+	constexpr size_t CELLS_MIN = 8;
+	uint64_t hashes[SAMPLE_LINES];
+	struct csv_rows rows;
+	size_t n = 0, repeated = 0;
+	const bool is_open = csv_rows_open(&rows, dialect) == 0;
+
+	while (is_open && n < SAMPLE_LINES &&
+	       sample_row(&rows, sample, &at) == 1) {
+		const struct slice cell = csv_cell(&rows.row, column);
+
+		if (cell.len != 0)
+			hashes[n++] = XXH3_64bits(cell.data, cell.len);
+	}
+	csv_rows_close(&rows);
+	for (size_t i = 0; i < n; i++) {
+		size_t same = 0;
+
+		for (size_t k = 0; k < n; k++)
+			same += hashes[k] == hashes[i];
+		repeated += same > 1;
+	}
+	return n >= CELLS_MIN && repeated == n;
+}
+
+/* For a row of which no cell recurs: whether it has words above two columns of
+ * categories. A record would have a category there too. */
+static bool heads_categories(const struct csv_row *row,
+			     const struct sample *sample,
+			     struct csv_dialect dialect, size_t end)
+{
+	constexpr size_t COLUMNS_MAX =
+		64; /* each takes a pass over the sample */
+	unsigned found = 0;
+
+	for (size_t i = 0; i < row->n; i++)
+		if (csv_cell(row, i).len != 0 &&
+		    kind_of(csv_cell(row, i)) != KIND_TEXT)
+			return false;
+	for (size_t i = 0; i < MIN(row->n, COLUMNS_MAX) && found < 2; i++)
+		found += csv_cell(row, i).len != 0 &&
+			 has_only_repeats(sample, dialect, end, i);
+	return found == 2;
+}
+
 static int classify_first_row(const struct sample *sample,
 			      const struct trial *t,
 			      const struct csv_row *names,
@@ -564,7 +615,10 @@ static int classify_first_row(const struct sample *sample,
 		}
 		vote(&first.row, below, names, out);
 		out->has_data |= recurs && out->votes < 2;
-		out->stands_out = stands_out(&first.row, styles);
+		out->stands_out =
+			stands_out(&first.row, styles) ||
+			(!recurs && heads_categories(&first.row, sample,
+						     dialect, out->end));
 		out->heads_pairs = heads_pairs(&first.row, below, n);
 		out->may_head_pairs =
 			!recurs && may_head_pairs(&first.row, styles, n);

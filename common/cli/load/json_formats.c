@@ -5,6 +5,7 @@
 #include "cli/load/source.h"
 
 #include "base/clock.h"
+#include "cli/load/json_types.h"
 #include "cli/sheet/row_key.h"
 #include "proto/json/json_import.h"
 
@@ -31,6 +32,7 @@ struct document {
 	const char *key;     /* the members that make it; NULL: for records */
 	bool has_key_member; /* the first row has, so all must */
 	bool may_be_wrapper; /* the only row so far has an array of objects */
+	struct json_types *types; /* of --type; or NULL */
 	/* With --flatten: the objects that are open within `outer`. */
 	struct {
 		struct container object;
@@ -315,6 +317,8 @@ static int next_json(struct source *s, void *state, struct change *out)
 			"the whole input is one record: if a member holds the "
 			"records, extract it with 'jq .NAME'; otherwise use "
 			"--force");
+	if (r == 0 && d->types != NULL)
+		return json_types_check(d->types);
 	if (r != 1)
 		return r;
 	r = take_value(s, &text);
@@ -335,6 +339,10 @@ static int next_json(struct source *s, void *state, struct change *out)
 			   : json_import_record(&s->arena, text, now_ms, out);
 	if (r == KV_EDATA && d->key == NULL && err_cause() == CAUSE_NONE)
 		return err_because(CAUSE_NOT_RECORD, blame(s, text, r));
+	if (r == 0 && o->types.n != 0 && d->types == NULL)
+		r = json_types_new(&d->types, &o->types);
+	if (r == 0 && d->types != NULL && !out->part)
+		r = json_types_apply(d->types, &out->value);
 	r = blame(s, text, r);
 	if (r == 0)
 		r = check_expiry(s, out->expires_ms, now_ms);
@@ -417,8 +425,7 @@ static int next_object(struct source *s, void *state, struct change *out)
 	if (r == 0)
 		r = take_value(s, &text);
 	s->has_rows = s->options->flattens;
-	if (r == 0 && slice_eq(text, slice_str("null")) &&
-	    (s->options->flattens || !s->options->has_format))
+	if (r == 0 && slice_eq(text, slice_str("null")))
 		out->value = slice_str("");
 	else if (r == 0)
 		r = parse_value(s, text, &out->value);
@@ -534,6 +541,7 @@ static void release(void *state)
 
 	buf_release(&d->name);
 	buf_release(&d->path);
+	json_types_free(d->types);
 }
 
 const struct format format_json = {sizeof(struct document), next_json, release};

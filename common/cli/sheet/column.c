@@ -7,12 +7,13 @@
 #include "base/err.h"
 #include "kv.h"
 #include "search/text/cell.h"
-#include "search/text/notation.h"
+#include "search/text/rules.h"
 
 #include <arpa/inet.h>
 #include <sys/param.h>
 
-#define TRAIT_IF(condition, trait) ((condition) ? 1u << (trait) : 0u)
+#define TRAIT(trait) (UINT64_C(1) << (trait))
+#define TRAIT_IF(condition, trait) ((condition) ? TRAIT(trait) : 0)
 
 /* The shortest international phone numbers and social security numbers. */
 #define PHONE_DIGITS 7u
@@ -26,7 +27,7 @@
 /* After this many cells of text without a date, none is looked for. */
 #define UNDATED_MAX 256u
 
-static_assert(CELL_TRAITS <= 32, "a cell's traits are bits of an unsigned");
+static_assert(CELL_TRAITS <= 64, "a cell's traits are bits of a word");
 
 int sheet_type_parse(const char *arg, struct slice *column,
 		     enum sheet_type *type)
@@ -104,21 +105,17 @@ static struct cell_census census_of(struct slice cell)
 }
 
 /* 0 if it is no date. */
-static unsigned date_traits(struct sheet_column *c, struct slice cell)
+static uint64_t date_traits(struct sheet_column *c, struct slice cell)
 {
 	char iso[2][DATE_TEXT_MAX];
-	enum date_reading dmy = date_parse(&c->dates, cell, true, iso[0]);
-	enum date_reading mdy = dmy;
-	/* Nobody writes the month first with dots. */
-	bool has_dots = cell.data[1] == '.' || cell.data[2] == '.';
+	enum date_reading as[2], mdy, dmy;
 
-	if (dmy != DATE_CERTAIN && !(has_dots && dmy != DATE_NONE))
-		mdy = date_parse(&c->dates, cell, false, iso[1]);
-	else if (dmy != DATE_CERTAIN)
-		mdy = DATE_NONE;
+	date_parse_both(&c->dates, cell, as, iso);
+	mdy = as[0];
+	dmy = as[1];
 	if (dmy == DATE_NONE && mdy == DATE_NONE)
 		return 0;
-	return 1u << TRAIT_TEXT | 1u << TRAIT_DATE |
+	return TRAIT(TRAIT_TEXT) | TRAIT(TRAIT_DATE) |
 	       TRAIT_IF(mdy == DATE_NONE, TRAIT_DAY_FIRST) |
 	       TRAIT_IF(dmy == DATE_NONE, TRAIT_MONTH_FIRST) |
 	       TRAIT_IF(dmy == DATE_ORDERED && mdy == DATE_ORDERED &&
@@ -128,22 +125,22 @@ static unsigned date_traits(struct sheet_column *c, struct slice cell)
 			TRAIT_DOUBTFUL_DATE);
 }
 
-static unsigned text_traits(struct sheet_column *c, struct slice cell,
+static uint64_t text_traits(struct sheet_column *c, struct slice cell,
 			    struct cell_census n)
 {
-	unsigned date = 0;
+	uint64_t date = 0;
 
 	if (cell_is_placeholder(cell))
-		return 1u << TRAIT_PLACEHOLDER;
+		return TRAIT(TRAIT_PLACEHOLDER);
 	if (n.digits == 0)
-		return 1u << TRAIT_TEXT;
+		return TRAIT(TRAIT_TEXT);
 	if (n.digits >= 3 && cell.len > n.digits &&
 	    (count(c, TRAIT_DATE) != 0 ||
 	     count(c, TRAIT_TEXT) - count(c, TRAIT_ISO_DATE) < UNDATED_MAX))
 		date = date_traits(c, cell);
 	if (date != 0)
 		return date;
-	return 1u << TRAIT_TEXT |
+	return TRAIT(TRAIT_TEXT) |
 	       TRAIT_IF(n.commas > 1 && n.digits + n.commas == cell.len,
 			TRAIT_LIST) |
 	       TRAIT_IF(n.dots > 1 && n.digits + n.dots == cell.len,
@@ -154,23 +151,31 @@ static unsigned text_traits(struct sheet_column *c, struct slice cell,
 			TRAIT_ARTICLE);
 }
 
+static bool descends(const struct cell_number *n)
+{
+	return n->integer.len != n->fraction.len
+		       ? n->integer.len > n->fraction.len
+		       : slice_cmp(n->integer, n->fraction) > 0;
+}
+
 /* Versions and lists join small integers, up to 39, by a point or comma. */
-static unsigned fraction_traits(const struct cell_number *n)
+static uint64_t fraction_traits(const struct cell_number *n)
 {
 	struct slice f = n->fraction;
 
 	if (n->sign != 0 || n->unit != NULL || n->separator != 0 || f.len > 2 ||
-	    (f.len == 2 && (f.data[0] == '0' || f.data[0] > '3')))
-		return 1u << TRAIT_QUANTITY |
+	    (f.len == 2 && f.data[0] > '3'))
+		return TRAIT(TRAIT_QUANTITY) |
 		       TRAIT_IF(f.len == 3 && f.data[2] != '0' &&
 					n->unit == NULL,
 				TRAIT_THOUSANDTHS);
-	return TRAIT_IF(f.len == 1, TRAIT_TENTHS) |
-	       TRAIT_IF(f.len == 2 && f.data[1] == '0', TRAIT_VERSION);
+	return TRAIT_IF(f.len == 2 && f.data[0] == '0', TRAIT_UNLISTED) |
+	       TRAIT_IF(f.len != 0 && f.data[-1] == ',' && descends(n),
+			TRAIT_DESCENT);
 }
 
 /* A list of rooms or codes of three digits reads as one number. */
-static unsigned list_traits(const struct cell_number *n, struct slice cell)
+static uint64_t list_traits(const struct cell_number *n, struct slice cell)
 {
 	bool ascends = n->separator == ',';
 
@@ -182,10 +187,10 @@ static unsigned list_traits(const struct cell_number *n, struct slice cell)
 			return 0;
 		ascends &= memcmp(cell.data + i - 4, cell.data + i, 3) < 0;
 	}
-	return 1u << TRAIT_TRIPLES | TRAIT_IF(ascends, TRAIT_SERIES);
+	return TRAIT(TRAIT_TRIPLES) | TRAIT_IF(ascends, TRAIT_SERIES);
 }
 
-static unsigned number_traits(const struct cell_number *n, struct slice cell)
+static uint64_t number_traits(const struct cell_number *n, struct slice cell)
 {
 	bool is_whole = n->fraction.len == 0 && n->unit == NULL;
 	bool is_plain = is_whole && n->separator == 0;
@@ -195,13 +200,14 @@ static unsigned number_traits(const struct cell_number *n, struct slice cell)
 	bool has_letter = is_plain && n->sign == 0 && n->exponent.len != 0 &&
 			  cell_is_digit(n->exponent.data[1]);
 
-	return 1u << TRAIT_NUMBER | TRAIT_IF(!is_plain, TRAIT_AMOUNT) |
+	return TRAIT(TRAIT_NUMBER) | TRAIT_IF(!is_plain, TRAIT_AMOUNT) |
 	       TRAIT_IF(n->unit != NULL && *n->unit == '%', TRAIT_PERCENT) |
 	       TRAIT_IF(is_plain && n->digits > DOUBLE_DIGITS, TRAIT_LONG) |
 	       TRAIT_IF(is_plain && (n->sign == '(' ||
 				     cell.data[cell.len - 1] == '-'),
 			TRAIT_FOOTNOTE) |
 	       TRAIT_IF(is_plain && n->sign == '+', TRAIT_PLUS) |
+	       TRAIT_IF(is_plain && n->digits == 3, TRAIT_HUNDREDS) |
 	       TRAIT_IF(is_plain && (n->digits > 3 || n->exponent.len != 0),
 			TRAIT_UNGROUPED) |
 	       TRAIT_IF(cell.len > NUMBER_LENGTH_MAX, TRAIT_CODE) |
@@ -215,7 +221,7 @@ static unsigned number_traits(const struct cell_number *n, struct slice cell)
 }
 
 /* Returns its traits, or 0 if it is no number. */
-static unsigned observe_number(struct sheet_column *c, struct slice cell,
+static uint64_t observe_number(struct sheet_column *c, struct slice cell,
 			       bool has_marks, uint64_t line)
 {
 	struct cell_number as[2];
@@ -238,6 +244,8 @@ static unsigned observe_number(struct sheet_column *c, struct slice cell,
 		memcpy(c->ambiguous.cell, cell.data,
 		       MIN(cell.len, sizeof(c->ambiguous.cell) - 1));
 	}
+	if (fits[0] && n->fraction.len != 0 && count(c, TRAIT_QUANTITY) == 0)
+		value_profile_add(&c->decimals, traits_of_decimals(cell, true));
 	if (c->width == 0)
 		c->width = cell.len;
 	if (c->unit == NULL)
@@ -253,15 +261,15 @@ static unsigned observe_number(struct sheet_column *c, struct slice cell,
 	       TRAIT_IF(cell.len != c->width, TRAIT_OTHER_WIDTH);
 }
 
-static unsigned observe_cell(struct sheet_column *c, struct slice cell,
+static uint64_t observe_cell(struct sheet_column *c, struct slice cell,
 			     uint64_t line)
 {
 	struct time_span unused;
 	struct cell_census n;
-	unsigned traits = 0;
+	uint64_t traits = 0;
 
 	if (notation_time(cell, &unused))
-		return 1u << TRAIT_TEXT | 1u << TRAIT_ISO_DATE;
+		return TRAIT(TRAIT_TEXT) | TRAIT(TRAIT_ISO_DATE);
 	n = census_of(cell);
 	if (n.digits != 0 && n.upper + n.lower <= NUMBER_LETTERS_MAX)
 		traits = observe_number(c, cell, n.dots + n.commas != 0, line);
@@ -288,12 +296,17 @@ void sheet_column_observe(struct sheet_column *c, struct slice cell,
 			c->seen[TRAIT_TEXT] += !cell_is_placeholder(cell);
 		return;
 	}
-	for (unsigned traits = observe_cell(c, cell, line); traits != 0;
+	for (uint64_t traits = observe_cell(c, cell, line); traits != 0;
 	     traits &= traits - 1)
-		c->seen[__builtin_ctz(traits)]++;
+		c->seen[__builtin_ctzll(traits)]++;
 }
 
 /* ---- deciding ---- */
+
+static bool is_unlike_lists(const struct sheet_column *c)
+{
+	return count(c, TRAIT_QUANTITY) + count(c, TRAIT_UNLISTED) != 0;
+}
 
 /* Whether its cells are numbers, if their decimal mark can be found. */
 static bool has_numbers(const struct sheet_column *c)
@@ -310,7 +323,7 @@ static bool has_numbers(const struct sheet_column *c)
 	    (count(c, TRAIT_ARTICLE) != 0 || count(c, TRAIT_FOOTNOTE) != 0 ||
 	     count(c, TRAIT_LONG) != 0))
 		return false;
-	return (count(c, TRAIT_LIST) == 0 || count(c, TRAIT_QUANTITY) != 0) &&
+	return (count(c, TRAIT_LIST) == 0 || is_unlike_lists(c)) &&
 	       numbers != count(c, TRAIT_ADDRESS) &&
 	       numbers != count(c, TRAIT_PLUS) &&
 	       (numbers != count(c, TRAIT_SERIAL) ||
@@ -361,6 +374,11 @@ static bool choose_mark(struct sheet_column *c, char delimiter, bool point,
 		c->mark = point ? '.' : ',';
 	else
 		c->mark = usual;
+	/* With three decimals, 58,209 would hardly stand beside 650. */
+	if (delimiter == ',' && !comma && dotted == 0 && !is_ungrouped &&
+	    count(c, TRAIT_HUNDREDS) != 0 &&
+	    count(c, TRAIT_TRIPLES) != count(c, TRAIT_NUMBER))
+		return true;
 	if (point == comma || is_fixed)
 		return is_fixed && !comma && delimiter == ',';
 	if (is_ungrouped && (c->mark == ',' ? dotted : others) != 0)
@@ -376,11 +394,12 @@ static bool is_doubtful(const struct sheet_column *c, char delimiter)
 	     (count(c, TRAIT_TRIPLES) == count(c, TRAIT_NUMBER) &&
 	      count(c, TRAIT_OTHER_WIDTH) != 0)))
 		return true;
-	if (count(c, TRAIT_QUANTITY) != 0)
-		return false;
-	return c->mark == '.' ? count(c, TRAIT_TENTHS) != 0 &&
-					count(c, TRAIT_VERSION) != 0
-			      : delimiter == ',' && count(c, TRAIT_COMMA) != 0;
+	if (c->mark == '.')
+		return count(c, TRAIT_QUANTITY) == 0 &&
+		       rule_find(USE_IMPORT, value_profile_facts(&c->decimals))
+				       ->treatment == TREAT_AS_TEXT;
+	return delimiter == ',' && count(c, TRAIT_COMMA) != 0 &&
+	       !is_unlike_lists(c) && count(c, TRAIT_DESCENT) == 0;
 }
 
 static void decide_dates(struct sheet_column *c)
@@ -432,6 +451,28 @@ const struct sheet_column *sheet_decide(struct sheet_column *columns, size_t n,
 			c->mark = 0;
 	}
 	return NULL;
+}
+
+bool sheet_column_follow(struct sheet_column *c, struct slice cell)
+{
+	const uint64_t ambiguous = count(c, TRAIT_AMBIGUOUS);
+	struct cell_number unused;
+
+	sheet_column_observe(c, cell, 1);
+	if (is_declared_date(c))
+		decide_dates(c);
+	if (c->declared == SHEET_TEXT || is_declared_date(c))
+		return true;
+	c->mark = own_mark(c);
+	if (count(c, TRAIT_AMBIGUOUS) != ambiguous &&
+	    c->declared == SHEET_NUMBER)
+		return (count(c, TRAIT_POINT) == 0) !=
+		       (count(c, TRAIT_COMMA) == 0);
+	if (c->declared == SHEET_NUMBER)
+		c->mark = cell_number_parse(cell_trim(cell), '.', &unused)
+				  ? '.'
+				  : ',';
+	return true;
 }
 
 bool sheet_column_misfits(const struct sheet_column *c)

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "search/text/date.h"
+#include "search/text/traits.h"
 
 enum sheet_type {
 	SHEET_INFERRED,
@@ -34,18 +35,19 @@ enum cell_trait {
 	TRAIT_AMBIGUOUS_POINT, /* 1.200 */
 	TRAIT_THOUSANDTHS,     /* 1.125, but not 1.120 */
 	TRAIT_UNGROUPED,       /* 1200 or 1e-05 */
-	TRAIT_TENTHS,	       /* 1.9 */
-	TRAIT_VERSION,	       /* 1.10 */
-	TRAIT_QUANTITY, /* -1.5, 1.05 or 1,75: unlike a version or a list */
-	TRAIT_LIST,	/* 1,2,3 */
-	TRAIT_TRIPLES,	/* 306 or 305,101 */
-	TRAIT_SERIES,	/* 203,204,205 */
-	TRAIT_PLUS,	/* +44 */
-	TRAIT_AMOUNT,	/* has a fraction, digit groups or a unit */
-	TRAIT_SERIAL,	/* 123 456 789 */
-	TRAIT_ADDRESS,	/* 192.168.100.200 */
-	TRAIT_FOOTNOTE, /* (1) or 2- */
-	TRAIT_LONG,	/* more digits than a double holds */
+	TRAIT_QUANTITY,	       /* -1.5 or 1,75: unlike a version or a list */
+	TRAIT_UNLISTED,	       /* 1,05: unlike a list */
+	TRAIT_DESCENT,	       /* 7,4: lists ascend */
+	TRAIT_HUNDREDS,	       /* 650 */
+	TRAIT_LIST,	       /* 1,2,3 */
+	TRAIT_TRIPLES,	       /* 306 or 305,101 */
+	TRAIT_SERIES,	       /* 203,204,205 */
+	TRAIT_PLUS,	       /* +44 */
+	TRAIT_AMOUNT,	       /* has a fraction, digit groups or a unit */
+	TRAIT_SERIAL,	       /* 123 456 789 */
+	TRAIT_ADDRESS,	       /* 192.168.100.200 */
+	TRAIT_FOOTNOTE,	       /* (1) or 2- */
+	TRAIT_LONG,	       /* more digits than a double holds */
 	TRAIT_PERCENT,
 	TRAIT_OTHER_UNIT,  /* than the column's first */
 	TRAIT_OTHER_WIDTH, /* than its first number */
@@ -66,6 +68,7 @@ enum cell_trait {
 struct sheet_column {
 	enum sheet_type declared;
 	uint64_t seen[CELL_TRAITS];
+	struct value_profile decimals; /* as a search would see their text */
 	const char *unit;
 	size_t width;
 	struct date_reader dates;
@@ -89,6 +92,10 @@ void sheet_column_observe(struct sheet_column *c, struct slice cell,
  * JSON, and that needs a declared type; or NULL. */
 const struct sheet_column *sheet_decide(struct sheet_column *columns, size_t n,
 					char delimiter);
+
+/* Instead of those two, for a column with a declared type whose later cells are
+ * not known yet. False: the cell's decimal mark is in doubt. */
+bool sheet_column_follow(struct sheet_column *c, struct slice cell);
 
 /* Whether it has cells, and none of its declared type. */
 bool sheet_column_misfits(const struct sheet_column *c);

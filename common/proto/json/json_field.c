@@ -111,6 +111,7 @@ static const char *const names[FIELDS] = {
 	[FIELD_COUNT_BY] = "count_by",
 	[FIELD_SUM] = "sum",
 	[FIELD_SUMMARIES] = "summaries",
+	[FIELD_CALENDAR] = "calendar",
 	[FIELD_ROW] = "row",
 	[FIELD_SUMMED] = "summed",
 	[FIELD_SKIPPED] = "skipped",

@@ -80,6 +80,7 @@ enum json_field {
 	FIELD_COUNT_BY,
 	FIELD_SUM,
 	FIELD_SUMMARIES,
+	FIELD_CALENDAR,
 	/* Of replies */
 	FIELD_OK,
 	FIELD_FOUND,

@@ -92,6 +92,9 @@ static int read_filters(const struct json_fields *f, struct search_query *q)
 	int code = json_field_given(f, FIELD_WHERE) ? read_where(f, q) : 0;
 
 	if (code == 0)
+		code = json_field_bytes(f, FIELD_CALENDAR, WHERE_BYTES_MAX,
+					&q->calendar);
+	if (code == 0)
 		code = json_field_bytes(f, FIELD_SUM, WHERE_BYTES_MAX, &q->sum);
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_SUMMARIES, WHERE_BYTES_MAX,
@@ -194,6 +197,8 @@ static void write_filters(struct buf *out, const struct search_query *q)
 	}
 	if (q->nwhere != 0)
 		buf_append_char(out, ']');
+	if (q->calendar.len != 0)
+		write_member(out, "calendar", q->calendar);
 	if (q->sort.data != NULL)
 		write_member(out, "sort", q->sort);
 	if (q->count_by.data != NULL)

@@ -28,16 +28,12 @@ int extremes_read(struct extremes *e, uint64_t hit, struct json_values *v)
 			continue;
 		e->has_member = true;
 		e->room.len = 0;
-		if (e->as_text && *json.data == '"' && json.len > 2)
-			scalar_of_text(&e->room,
-				       slice_of(json.data + 1, json.len - 2),
-				       true);
-		else
-			scalar_of_json(&e->room, json);
+		mixture_append_key(&e->room, e->order, json);
 		if (buf_failed(&e->room))
 			return no_memory();
 		key = buf_slice(&e->room);
-		mixture_add(&e->mixture, key, json, hit);
+		if (e->order == TREAT_AS_KEYS)
+			mixture_add(&e->mixture, key, json, hit);
 		if (*key.data != SCALAR_NULL && *key.data != SCALAR_BLANK &&
 		    beats(e, key, buf_slice(&e->current))) {
 			struct buf best = e->room;

@@ -12,7 +12,7 @@ struct extremes {
 	const struct scope *scope;
 	uint64_t path;
 	bool greatest;
-	bool as_text; /* see MIXTURE_AS_TEXT */
+	enum treatment order;
 
 	struct value_mixture mixture; /* of the documents that were read */
 	bool has_member;

@@ -14,7 +14,7 @@
 #include "search/filter/names.h"
 #include "search/filter/select.h"
 #include "search/filter/summary.h"
-#include "search/text/scalar.h"
+#include "search/text/rules.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -217,7 +217,6 @@ static int count_doc(void *arg, uint32_t doc)
 
 static int add_of_term(struct grouping *g, struct slice key)
 {
-	g->by.seen = 1;
 	return add_tally(g, g->by.joins != 0 ? whole_number(key) : key);
 }
 
@@ -245,6 +244,9 @@ static int add_term(void *arg, struct slice key, struct term term)
 	r = doc_set_visit_term(g->set, term, count_doc, g);
 	if (r != 0 || g->tally.count == 0)
 		return r;
+	g->by.seen = 1;
+	if (group_lacks_value(key, WHERE_PLAIN))
+		return 0; /* see add_blanks() */
 	if (!value_is_long(key))
 		return add_of_term(g, key);
 	g->term_key = key;
@@ -253,10 +255,48 @@ static int add_term(void *arg, struct slice key, struct term term)
 	return r != FOUND ? r : 0;
 }
 
+/* The traits show which documents have a value, and which have a blank one. */
+static int add_blanks(struct grouping *g)
+{
+	const struct key_span traits = member_traits_span();
+	struct part *p = g->set->part;
+	struct doc_set blanks = {.part = p}, others = {.part = p};
+	struct value_range range;
+	int r;
+
+	doc_set_add_term(&blanks,
+			 value_find(p, PATH_ROOT, slice_str(OBJECT_KEY)));
+	for (int pass = 0; pass < 2; pass++) {
+		for (values_open(&range, p, g->by.paths[0], traits.from,
+				 traits.to);
+		     values_remain(&range); terms_next(&range.cursor)) {
+			const fact_set bits =
+				traits_of_key(values_key(&range.cursor)).bits;
+
+			if (pass == (rule_find(USE_GROUP, bits)->treatment ==
+				     TREAT_AS_MISSING))
+				doc_set_add_term(pass == 0 ? &others : &blanks,
+						 range.cursor.term);
+		}
+		if (pass == 0)
+			doc_set_subtract(&blanks, &others);
+	}
+	doc_set_intersect(&blanks, g->set);
+	g->tally.count = 0;
+	r = blanks.failed || others.failed
+		    ? no_memory()
+		    : doc_set_visit(&blanks, count_doc, g);
+	doc_set_release(&blanks);
+	doc_set_release(&others);
+	return r != 0 || g->tally.count == 0 ? r
+					     : add_tally(g, group_blank_key());
+}
+
 static int add_part(struct grouping *g)
 {
 	struct value_range all;
 	size_t before = g->tallies.len;
+	int r;
 
 	g->set = &g->scope->selected[g->part];
 	if (g->has_rows)
@@ -264,13 +304,13 @@ static int add_part(struct grouping *g)
 	values_open_all(&all, g->set->part, g->by.paths[0]);
 	if (member_read_cost(g->set->part, doc_set_count(g->set)) <=
 	    all.bytes) {
-		int r = doc_set_visit(g->set, add_doc, g);
-
+		r = doc_set_visit(g->set, add_doc, g);
 		if (r != KV_EDAMAGED)
 			return r;
 		g->tallies.len = before; /* the terms cover damaged documents */
 	}
-	return member_walk(g->scope, &all, g->by.paths[0], false, add_term, g);
+	r = member_walk(g->scope, &all, g->by.paths[0], false, add_term, g);
+	return r != 0 ? r : add_blanks(g);
 }
 
 /* ---- the answer ---- */
@@ -291,13 +331,19 @@ static int by_key(const void *x, const void *y, void *arg)
 static int by_count(const void *x, const void *y, void *arg)
 {
 	const struct tally *a = x, *b = y;
+	const struct grouping *g = arg;
+	const int blank = group_is_blank(&g->by, key_of(g, a)) -
+			  group_is_blank(&g->by, key_of(g, b));
 
+	if (blank != 0)
+		return blank;
 	if (a->count != b->count)
 		return a->count > b->count ? -1 : 1;
 	return by_key(x, y, arg);
 }
 
-/* Leaves one tally for each value, the largest first. Returns their number. */
+/* Leaves one tally for each value, the largest first and the blank one last.
+ * Returns their number. */
 static size_t sum_up(struct grouping *g, struct tally *list, size_t n)
 {
 	size_t kept = 0;

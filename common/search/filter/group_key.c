@@ -5,7 +5,7 @@
  */
 #include "search/filter/group_key.h"
 
-#include "search/text/scalar.h"
+#include "search/text/rules.h"
 
 #include <assert.h>
 
@@ -36,8 +36,7 @@ struct slice whole_number(struct slice key)
 
 #define DATE_KEY_MAX sizeof("?2026-03-01")
 
-/* A time belongs to the day that it is written with. A missing one leaves *key
- * empty. */
+/* A time belongs to the day that it is written with. */
 static int cut_date(const struct group_keys *k, struct slice *key,
 		    char room[DATE_KEY_MAX])
 {
@@ -48,11 +47,10 @@ static int cut_date(const struct group_keys *k, struct slice *key,
 	size_t len = lengths[item->function];
 	char shown[3][KEY_TEXT_MAX];
 
-	if (*key->data == SCALAR_NULL || *key->data == SCALAR_BLANK) {
-		key->len = 0;
-		return 0;
-	}
-	if (*key->data != SCALAR_TIME || text.len < len)
+	if (text.len < len ||
+	    (*key->data != SCALAR_TIME &&
+	     rule_find(USE_DATE_PART, traits_kind(*key))->treatment ==
+		     TREAT_AS_MISTAKE))
 		return err_set(KV_EDATA,
 			       "cannot take the %s of '%s': '%s' has %s there, "
 			       "which is not an ISO 8601 date; " MEMBER_REMEDY,
@@ -67,35 +65,70 @@ static int cut_date(const struct group_keys *k, struct slice *key,
 	return 0;
 }
 
+struct slice group_blank_key(void)
+{
+	static const char empty = SCALAR_BLANK;
+
+	return slice_of(&empty, 1);
+}
+
+bool group_is_blank(const struct group_keys *k, struct slice key)
+{
+	return k->by->n == 1 ? slice_eq(key, group_blank_key())
+			     : key.len == k->by->n * key_end.len;
+}
+
+bool group_lacks_value(struct slice key, enum where_function function)
+{
+	return (*key.data == SCALAR_NULL || *key.data == SCALAR_BLANK) &&
+	       rule_find(function == WHERE_PLAIN ? USE_GROUP : USE_DATE_PART,
+			 traits_kind(key))
+			       ->treatment == TREAT_AS_MISSING;
+}
+
 struct key_visit {
 	struct group_keys *keys;
 	member_key_fn *fn;
 	void *arg;
+	bool has_value;
 };
+
+static int take_blank(const struct key_visit *v)
+{
+	return v->fn(v->arg,
+		     v->keys->by->n == 1 ? group_blank_key() : slice_str(""));
+}
 
 static int take_value(void *arg, struct slice key)
 {
-	const struct key_visit *v = arg;
+	struct key_visit *v = arg;
 	struct group_keys *k = v->keys;
+	const enum where_function function = k->by->items[k->member].function;
 	char room[DATE_KEY_MAX];
 	int r = 0;
 
 	k->seen |= 1U << k->member;
-	if (k->by->items[k->member].function != WHERE_PLAIN)
+	v->has_value = true;
+	if (group_lacks_value(key, function))
+		return take_blank(v);
+	if (function != WHERE_PLAIN)
 		r = cut_date(k, &key, room);
 	else if (k->joins >> k->member & 1)
 		key = whole_number(key);
-	if (k->by->n > 1 && key.len != 0 && *key.data == SCALAR_NULL)
-		return 0;
-	return r != 0 || key.len == 0 ? r : v->fn(v->arg, key);
+	return r != 0 ? r : v->fn(v->arg, key);
 }
 
 static int visit_member(struct group_keys *k, size_t i, member_key_fn *fn,
 			void *arg)
 {
+	struct key_visit v = {k, fn, .arg = arg};
+	int r;
+
 	k->member = i;
-	return member_visit(k->scope->json, k->paths[i], &k->room, take_value,
-			    &(struct key_visit){k, fn, arg});
+	r = member_visit(k->scope->json, k->paths[i], &k->room, take_value, &v);
+	return r == 0 && !v.has_value && json_values_are_object(k->scope->json)
+		       ? take_blank(&v)
+		       : r;
 }
 
 struct value_list {

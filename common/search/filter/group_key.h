@@ -25,9 +25,17 @@ struct group_keys {
 
 void group_keys_release(struct group_keys *k);
 
+/* By one member, the key of the objects in which it is blank, null or absent.
+ */
+struct slice group_blank_key(void);
+/* Whether it is that key, or by several members its equivalent. */
+bool group_is_blank(const struct group_keys *k, struct slice key);
+/* Whether a value belongs there. */
+bool group_lacks_value(struct slice key, enum where_function function);
+
 /* Visits the keys of the document in scope.json; some may repeat. With several
- * members, these are all combinations of their values, and one that is missing
- * or null is empty. KV_EDATA: a value is no date. KV_ETOOBIG: it has too many.
+ * members, these are all combinations of their values, and one that is blank is
+ * empty. KV_EDATA: a value is no date. KV_ETOOBIG: it has too many.
  */
 [[nodiscard]] int group_keys_visit(struct group_keys *k, uint64_t hit,
 				   member_key_fn *fn, void *arg);

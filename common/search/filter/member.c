@@ -69,75 +69,38 @@ int member_sees_field(const struct scope *s, struct slice field)
 	return sees_term(s, member_term(field, term));
 }
 
-int member_sees_span(const struct scope *s, uint64_t path, struct key_span span)
+static int offer_key(struct visibility *v, struct slice key, struct term term,
+		     member_key_fn *const fns[2], void *arg)
 {
+	int r = fns[0] != nullptr ? fns[0](arg, key) : 1;
+
+	if (r > 0)
+		r = part_shows(v, term);
+	return r > 0 && fns[1] != nullptr ? fns[1](arg, key) : r;
+}
+
+int member_find_keys(const struct scope *s, uint64_t path, struct key_span span,
+		     member_key_fn *is_wanted, member_key_fn *take, void *arg)
+{
+	member_key_fn *const fns[] = {is_wanted, take};
 	struct visibility v = visibility_of(s);
 	struct value_range range;
 	int r = 0;
 
-	for (; v.part < s->nparts && r == 0; v.part++)
-		for (values_open(&range, s->parts[v.part], path, span.from,
-				 span.to);
-		     r == 0 && values_remain(&range); terms_next(&range.cursor))
-			r = part_shows(&v, range.cursor.term);
-	return r;
-}
+	for (; v.part < s->nparts && r == 0; v.part++) {
+		struct part *p = s->parts[v.part];
 
-struct sought_form {
-	struct visibility v;
-	const struct scope *scope;
-	uint64_t path;
-	struct key_span span;
-	enum member_form form;
-	struct buf room;
-};
-
-static int has_form(void *arg, uint32_t doc)
-{
-	struct sought_form *x = arg;
-	struct json_values *json = x->scope->json;
-	int r;
-
-	if (!is_visible(&x->v, doc))
-		return 0;
-	r = member_json(x->scope, hit_of(x->v.part, doc >> 16, doc & 0xffff));
-	while (r == 0 && json_values_find(json, x->path)) {
-		struct slice key;
-
-		if (json_is_container(json->text))
+		if (key_span_is_point(span)) {
+			r = offer_key(&v, span.from,
+				      value_find(p, path, span.from), fns, arg);
 			continue;
-		x->room.len = 0;
-		scalar_of_json(&x->room, json->text);
-		if (buf_failed(&x->room))
-			return no_memory();
-		key = buf_slice(&x->room);
-		r = slice_cmp(key, x->span.from) >= 0 &&
-		    slice_cmp(key, x->span.to) < 0 &&
-		    member_has_form(x->form, key, json->text);
-	}
-	return r;
-}
-
-int member_sees_form(const struct scope *s, uint64_t path, struct key_span span,
-		     enum member_form form)
-{
-	struct sought_form x = {visibility_of(s), s, path, span, form, {0}};
-	struct value_range range;
-	int r = 0;
-
-	for (; x.v.part < s->nparts && r == 0; x.v.part++)
-		for (values_open(&range, s->parts[x.v.part], path, span.from,
-				 span.to);
-		     r == 0 && values_remain(&range);
-		     terms_next(&range.cursor)) {
-			struct doc_set set = {.part = s->parts[x.v.part]};
-
-			doc_set_add_term(&set, range.cursor.term);
-			r = set.failed ? no_memory()
-				       : doc_set_visit(&set, has_form, &x);
-			doc_set_release(&set);
 		}
-	buf_release(&x.room);
+		for (values_open(&range, p, path, span.from, span.to);
+		     r == 0 && values_remain(&range); terms_next(&range.cursor))
+			if (values_key(&range.cursor).len != 0)
+				r = offer_key(&v, values_key(&range.cursor),
+					      range.cursor.term, fns, arg);
+	}
 	return r;
 }
 
@@ -168,25 +131,36 @@ int member_visit_all(const struct scope *s, int (*fn)(void *arg, uint64_t hit),
 struct sought_member {
 	const struct scope *scope;
 	uint64_t path;
-	bool is_scalar;
+	int first, last; /* types of key; 0: a container will do too */
+	struct buf room;
 };
+
+static int has_type(void *arg, struct slice key)
+{
+	const struct sought_member *m = arg;
+
+	return *key.data >= m->first && *key.data <= m->last;
+}
 
 static int has_member(void *arg)
 {
-	const struct sought_member *m = arg;
+	struct sought_member *m = arg;
 	struct json_values *v = m->scope->json;
 	int r = member_json(m->scope, m->scope->scan->hit);
 
-	while (r == 0 && json_values_find(v, m->path))
-		r = !m->is_scalar || !json_is_container(v->text);
-	return r;
+	if (r != 0)
+		return r;
+	return m->first == 0 ? json_values_find(v, m->path)
+			     : member_visit(v, m->path, &m->room, has_type, m);
 }
 
-static int scan_for(const struct scope *s, uint64_t path, bool is_scalar)
+static int scan_for(const struct scope *s, uint64_t path, int first, int last)
 {
-	struct sought_member m = {s, path, is_scalar};
+	struct sought_member m = {s, path, first, last, {}};
+	int r = scan_documents(s, NULL, has_member, &m);
 
-	return scan_documents(s, NULL, has_member, &m);
+	buf_release(&m.room);
+	return r;
 }
 
 int member_is_seen(const struct scope *s, uint64_t path)
@@ -196,22 +170,23 @@ int member_is_seen(const struct scope *s, uint64_t path)
 	int r;
 
 	if (s->scan != NULL)
-		return scan_for(s, path, false);
+		return scan_for(s, path, 0, 0);
 	r = sees_term(s, value_term(path, slice_str(""), room));
 	return r != 0 ? r
 		      : sees_term(s,
 				  value_term(path, slice_of(&empty, 1), room));
 }
 
-int member_has_scalar(const struct scope *s, uint64_t path)
+int member_has_types(const struct scope *s, uint64_t path, int first, int last)
 {
-	static const char first = SCALAR_NULL, end = SCALAR_END;
+	const char from = (char)first, to = (char)(last + 1);
 
 	if (s->scan != NULL)
-		return scan_for(s, path, true);
-	return member_sees_span(
+		return scan_for(s, path, first, last);
+	return member_find_keys(
 		s, path,
-		(struct key_span){slice_of(&first, 1), slice_of(&end, 1)});
+		(struct key_span){slice_of(&from, 1), slice_of(&to, 1)}, NULL,
+		NULL, NULL);
 }
 
 int member_resolve(const struct scope *s, struct where_word path,
@@ -318,7 +293,8 @@ static void read_block(struct block *b, struct term_cursor *c, uint32_t block,
 	     terms_next(c)) {
 		struct slice key = values_key(c);
 
-		if (key.len == 0 || !slice_has_prefix(c->text, prefix))
+		if (key.len == 0 || *key.data == SCALAR_END ||
+		    !slice_has_prefix(c->text, prefix))
 			continue;
 		b->values[b->n].term = c->term;
 		b->values[b->n].len = key.len;

@@ -70,28 +70,28 @@ static inline bool key_span_is_point(struct key_span span)
 
 /* These return 1 if a value that the query may see has that, 0 or an error. */
 [[nodiscard]] int member_is_seen(const struct scope *s, uint64_t path);
-[[nodiscard]] int member_has_scalar(const struct scope *s, uint64_t path);
+[[nodiscard]] int member_has_types(const struct scope *s, uint64_t path,
+				   int first, int last);
 
-/* How a value is written. Its key does not tell "3.5" from 3.5. */
-enum member_form {
-	FORM_ANY,
-	FORM_STRING,
-	FORM_CONVERTED, /* as an import writes numbers and dates */
-};
+/* The key is valid during the call. A result other than 0 ends the visit, and
+ * is returned. */
+typedef int member_key_fn(void *arg, struct slice key);
 
-static inline bool member_has_form(enum member_form form, struct slice key,
-				   struct slice json)
+/* Where an index has the traits of a member's values (text/traits.h). */
+static inline struct key_span member_traits_span(void)
 {
-	if (form == FORM_CONVERTED)
-		return *json.data != '"' || *key.data == SCALAR_TIME;
-	return form == FORM_ANY || *json.data == '"';
+	static const char ends[] = {SCALAR_END, SCALAR_END + 1};
+
+	return (struct key_span){slice_of(ends, 1), slice_of(ends + 1, 1)};
 }
 
-/* These need an index. The first reads the documents in the span. */
-[[nodiscard]] int member_sees_form(const struct scope *s, uint64_t path,
-				   struct key_span span, enum member_form form);
-[[nodiscard]] int member_sees_span(const struct scope *s, uint64_t path,
-				   struct key_span span);
+/* These need an index. The first passes to `take` each key of the span for
+ * which `is_wanted` returns 1, if a value that the query may see has it. A long
+ * key is cut. Without the functions, it returns 1 for the first such key. */
+[[nodiscard]] int member_find_keys(const struct scope *s, uint64_t path,
+				   struct key_span span,
+				   member_key_fn *is_wanted,
+				   member_key_fn *take, void *arg);
 [[nodiscard]] int member_sees_field(const struct scope *s, struct slice field);
 
 /* Visits the documents of an index that the query may see, selected or not,
@@ -103,10 +103,6 @@ static inline bool member_has_form(enum member_form form, struct slice key,
 /* What reading so many documents of a part costs, in the terms of
  * value_range.bytes. */
 uint64_t member_read_cost(const struct part *p, uint64_t docs);
-
-/* The key is valid during the call. A result other than 0 ends the visit, and
- * is returned. */
-typedef int member_key_fn(void *arg, struct slice key);
 
 /* Visits the scalars of a live document. `room` is reused between calls.
  * KV_EDAMAGED, KV_ENOMEM, or the error of scope_check(). */

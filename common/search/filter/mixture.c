@@ -3,16 +3,23 @@
  */
 #include "search/filter/mixture.h"
 
-#include <ctype.h>
-#include <stdio.h>
-#include <sys/param.h>
+#include "search/text/figure.h"
 
-/* Versions are recognised up to 63.10. */
-#define MAJORS 64u
+#include <stdcountof.h>
+#include <sys/param.h>
 
 static struct slice text_of(const struct mixture_example *e)
 {
 	return slice_of(e->text, e->len);
+}
+
+static struct mixture_example example_of(struct slice json, uint64_t hit)
+{
+	struct mixture_example e = {.len = MIN(json.len, sizeof(e.text)),
+				    .hit = hit};
+
+	memcpy(e.text, json.data, e.len);
+	return e;
 }
 
 static struct slice unquoted(struct slice json)
@@ -20,217 +27,147 @@ static struct slice unquoted(struct slice json)
 	return *json.data == '"' ? slice_of(json.data + 1, json.len - 2) : json;
 }
 
-static void compare_shapes(struct value_mixture *c, int type, struct slice json)
+/* Whatever the counts and shapes of the values are. */
+static bool are_mixed(fact_set traits)
 {
-	json = unquoted(json);
-	if (c->first == 0) {
-		c->first = type;
-		c->is_unaligned = !notation_is_aligned(json, json);
-	}
-	c->is_unaligned |=
-		type == SCALAR_STRING ||
-		!notation_has_shape_of(
-			json, unquoted(text_of(&c->examples[c->first])));
+	return rule_find(USE_SORT, traits | SEVERAL_SHAPES)->treatment !=
+	       TREAT_AS_KEYS;
 }
 
-/* The bit of X, if the text is X.MINOR with so many digits in MINOR; else 0. */
-static uint64_t major_bit(struct slice text, size_t minor_len)
+static void compare_shapes(struct value_mixture *m, struct slice json)
 {
-	unsigned major = 0;
-	size_t len = text.len - minor_len - 1;
-
-	if (text.len < minor_len + 2 || len > 2 || text.data[len] != '.')
-		return 0;
-	for (size_t i = 0; i < len; i++) {
-		if (!isdigit((unsigned char)text.data[i]))
-			return 0;
-		major = (10 * major) + (unsigned)(text.data[i] - '0');
-	}
-	return major < MAJORS ? UINT64_C(1) << major : 0;
+	if (m->first.len == 0)
+		m->first = example_of(json, 0);
+	if (!notation_has_shape_of(unquoted(json),
+				   unquoted(text_of(&m->first))))
+		m->several |= SEVERAL_SHAPES;
 }
 
-static uint64_t tenth_bit(struct slice json)
+static void compare_units(struct value_mixture *m, uint64_t unit)
 {
-	return json.len > 3 && memcmp(json.data + json.len - 3, "10\"", 3) == 0
-		       ? major_bit(unquoted(json), 2)
-		       : 0;
+	if (m->counts[MIXTURE_FIGURE] == 0)
+		m->unit = unit;
+	if (unit != m->unit)
+		m->several |= SEVERAL_UNITS;
 }
 
-static uint64_t earlier_bit(struct slice json)
+/* MIXTURE_KINDS for a value that has its place in any order. */
+static enum mixture_kind kind_of(fact_set traits)
 {
-	struct slice text = unquoted(json);
-
-	return text.len != 0 && text.data[text.len - 1] != '0'
-		       ? major_bit(text, 1)
-		       : 0;
+	if (traits & SHOWS_WORD)
+		return traits & SHOWS_DIGITS ? MIXTURE_WORD_WITH_DIGITS
+					     : MIXTURE_WORD;
+	return traits & SHOWS_NUMBER   ? MIXTURE_NUMBER
+	       : traits & SHOWS_TIME   ? MIXTURE_TIME
+	       : traits & SHOWS_FIGURE ? MIXTURE_FIGURE
+				       : MIXTURE_KINDS;
 }
 
-/* Like "12.00" or 7.05, which are no versions. */
-static bool is_amount(struct slice json)
-{
-	struct slice text = unquoted(json);
-
-	return text.len > 3 && memcmp(text.data + text.len - 3, ".0", 2) == 0;
-}
-
-static bool has_versions(const struct value_mixture *c)
-{
-	return (c->tenths & c->earlier) != 0 && !c->has_amount;
-}
-
-bool mixture_knows(const struct value_mixture *c, struct slice key,
-		   struct slice json)
-{
-	if (!scalar_is_number(key))
-		return c->counts[(unsigned char)*key.data] != 0;
-	return c->counts[SCALAR_ZERO] != 0 &&
-	       (tenth_bit(json) & ~c->tenths) == 0 &&
-	       (earlier_bit(json) & ~c->earlier) == 0 &&
-	       (c->has_amount || !is_amount(json));
-}
-
-void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
+void mixture_add(struct value_mixture *m, struct slice key, struct slice json,
 		 uint64_t hit)
 {
-	int type = scalar_is_number(key) ? SCALAR_ZERO : *key.data;
-	struct mixture_example *e = &c->examples[type];
+	const struct value_traits t = traits_of(key, json);
+	const enum mixture_kind kind = kind_of(t.bits);
 
-	if (type == SCALAR_BLANK && key.len == 1)
-		type = SCALAR_NULL;
-	else if (c->counts[type] == 0) {
-		e->len = MIN(json.len, sizeof(e->text));
-		e->hit = hit;
-		memcpy(e->text, json.data, e->len);
+	if (!value_profile_knows(&m->profile, t)) {
+		value_profile_add(&m->profile, t);
+		m->is_mixed = are_mixed(value_profile_facts(&m->profile));
 	}
-	c->counts[type]++;
-	if (type == SCALAR_ZERO) {
-		c->tenths |= tenth_bit(json);
-		c->earlier |= earlier_bit(json);
-		c->has_amount |= is_amount(json);
-	}
-	c->has_code |= type == SCALAR_ZERO && json.len > 3 &&
-		       json.data[1] == '0' && *json.data == '"' &&
-		       json.data[2] != '.';
-	if (type >= SCALAR_ZERO && type != SCALAR_BLANK && !c->is_unaligned)
-		compare_shapes(c, type, json);
+	if (kind == MIXTURE_KINDS)
+		return;
+	if (kind == MIXTURE_FIGURE && (m->several & SEVERAL_UNITS) == 0)
+		compare_units(m, figure_read(slice_from(key, 1)).unit);
+	if (kind >= MIXTURE_WORD)
+		m->several |= SEVERAL_SHAPES;
+	else if ((m->several & SEVERAL_SHAPES) == 0)
+		compare_shapes(m, json);
+	if (m->counts[kind]++ == 0)
+		m->examples[kind] = example_of(json, hit);
 }
 
-void mixture_join(struct value_mixture *c, const struct value_mixture *later)
+void mixture_join(struct value_mixture *m, const struct value_mixture *later)
 {
-	for (int type = 0; type < SCALAR_END; type++) {
-		if (c->counts[type] == 0)
-			c->examples[type] = later->examples[type];
-		c->counts[type] += later->counts[type];
+	value_profile_join(&m->profile, &later->profile);
+	m->is_mixed = are_mixed(value_profile_facts(&m->profile));
+	m->several |= later->several;
+	if (later->first.len != 0)
+		compare_shapes(m, text_of(&later->first));
+	if (later->counts[MIXTURE_FIGURE] != 0)
+		compare_units(m, later->unit);
+	for (size_t kind = 0; kind < MIXTURE_KINDS; kind++) {
+		if (m->counts[kind] == 0)
+			m->examples[kind] = later->examples[kind];
+		m->counts[kind] += later->counts[kind];
 	}
-	if (later->first != 0 && !c->is_unaligned)
-		compare_shapes(c, later->first,
-			       text_of(&later->examples[later->first]));
-	c->has_code |= later->has_code;
-	c->has_amount |= later->has_amount;
-	c->tenths |= later->tenths;
-	c->earlier |= later->earlier;
-	c->is_unaligned |= later->is_unaligned;
-}
-
-static bool has_span(const struct scope *s, uint64_t path, struct slice from,
-		     struct slice to)
-{
-	struct value_range range;
-
-	for (unsigned i = 0; i < s->nparts; i++) {
-		values_open(&range, s->parts[i], path, from, to);
-		if (values_remain(&range))
-			return true;
-	}
-	return false;
-}
-
-static bool has_terms(const struct scope *s, uint64_t path, char first,
-		      char last)
-{
-	/* The key of the empty string is SCALAR_BLANK alone. */
-	const char from[] = {first, '\0'}, to = (char)(last + 1);
-
-	return has_span(s, path, slice_of(from, first == SCALAR_BLANK ? 2 : 1),
-			slice_of(&to, 1));
-}
-
-static bool may_have_tenths(const struct scope *s, uint64_t path)
-{
-	struct buf key = {0};
-	bool found = false;
-
-	for (unsigned major = 0; major < MAJORS && !found; major++) {
-		char text[sizeof("63.10")];
-
-		(void)snprintf(text, sizeof(text), "%u.10", major);
-		buf_clear(&key);
-		scalar_of_string(&key, slice_str(text), false);
-		buf_append_char(&key, '\0');
-		found = buf_failed(&key) ||
-			has_span(s, path, slice_of(key.data, key.len - 1),
-				 buf_slice(&key));
-	}
-	buf_release(&key);
-	return found;
-}
-
-bool mixture_is_plain(const struct value_mixture *c)
-{
-	bool numbers = c->counts[SCALAR_ZERO] != 0;
-	bool times = c->counts[SCALAR_TIME] != 0;
-
-	if (c->counts[SCALAR_FIGURE] != 0 || has_versions(c))
-		return false;
-	if (c->counts[SCALAR_STRING] != 0)
-		return !numbers && !times && c->counts[SCALAR_BLANK] == 0;
-	return !numbers || !times;
 }
 
 bool mixture_is_pure(const struct scope *s, uint64_t path)
 {
-	struct value_mixture c = {0};
+	const struct key_span span = member_traits_span();
+	struct value_profile profile = {};
+	struct value_range range;
 
-	c.counts[SCALAR_ZERO] =
-		has_terms(s, path, SCALAR_NEGATIVE, SCALAR_POSITIVE);
-	for (int type = SCALAR_TIME; type < SCALAR_END; type++)
-		c.counts[type] = has_terms(s, path, (char)type, (char)type);
-	return mixture_is_plain(&c) &&
-	       (c.counts[SCALAR_ZERO] == 0 || !may_have_tenths(s, path));
+	for (unsigned i = 0; i < s->nparts; i++)
+		for (values_open(&range, s->parts[i], path, span.from, span.to);
+		     values_remain(&range); terms_next(&range.cursor)) {
+			struct value_traits t =
+				traits_of_key(values_key(&range.cursor));
+
+			t.minor &= ~MINOR_AMOUNT; /* it may not be a match */
+			value_profile_add(&profile, t);
+		}
+	return !are_mixed(value_profile_facts(&profile));
 }
 
-int mixture_judge(const struct value_mixture *c, const struct scope *s,
-		  struct where_word name, enum mixture_use use)
+static fact_set facts_of(const struct value_mixture *m)
 {
-	uint64_t numbers = c->counts[SCALAR_ZERO];
-	uint64_t times = c->counts[SCALAR_TIME];
-	uint64_t figures = c->counts[SCALAR_FIGURE];
-	uint64_t words = c->counts[SCALAR_STRING];
-	int odd = numbers < times ? SCALAR_ZERO : SCALAR_TIME;
+	const uint64_t *n = m->counts;
+	const struct slice first = m->first.len != 0
+					   ? unquoted(text_of(&m->first))
+					   : slice_str("");
+	const bool has_mostly_words =
+		n[MIXTURE_WORD] + n[MIXTURE_WORD_WITH_DIGITS] >
+		n[MIXTURE_NUMBER] + n[MIXTURE_TIME] + n[MIXTURE_FIGURE];
+
+	return value_profile_facts(&m->profile) | m->several |
+	       (has_mostly_words ? MOSTLY_WORDS : 0) |
+	       (notation_is_aligned(first, first) ? 0 : SEVERAL_SHAPES);
+}
+
+static const struct mixture_example *find_culprit(const struct value_mixture *m)
+{
+	static const enum mixture_kind suspects[] = {
+		MIXTURE_WORD_WITH_DIGITS, MIXTURE_FIGURE, MIXTURE_WORD};
+
+	for (size_t i = 0; i < countof(suspects); i++)
+		if (m->counts[suspects[i]] != 0)
+			return &m->examples[suspects[i]];
+	return &m->examples[m->counts[MIXTURE_NUMBER] < m->counts[MIXTURE_TIME]
+				    ? MIXTURE_NUMBER
+				    : MIXTURE_TIME];
+}
+
+int mixture_judge(const struct value_mixture *m, const struct scope *s,
+		  struct where_word name, enum value_use use,
+		  enum treatment *order)
+{
+	const struct value_rule *rule = rule_find(use, facts_of(m));
+	const struct mixture_example *culprit = find_culprit(m);
 	char shown[3][KEY_TEXT_MAX];
 
-	if (has_versions(c) && numbers > words)
-		return err_set(
-			KV_EDATA,
-			"cannot order '%s': it has numbers with and without "
-			"trailing zeros, like versions; pipe versions into "
-			"'sort -V', or import amounts with --type",
-			key_text(name.text, shown[0]));
-	if (figures + words == 0 && (numbers == 0 || times == 0))
+	if (rule->treatment != TREAT_AS_MISTAKE) {
+		*order = rule->treatment;
 		return 0;
-	/* Among names, 1984 and None are names, and so is 4711 among codes. */
-	if (words > numbers + times + figures || (words != 0 && c->has_code))
-		return numbers + times + figures + c->counts[SCALAR_BLANK] != 0
-			       ? MIXTURE_AS_TEXT
-			       : 0;
-	if (!c->is_unaligned)
-		return numbers + times != 0 ? MIXTURE_AS_TEXT : 0;
-	if (figures + words != 0)
-		odd = words != 0 ? SCALAR_STRING : SCALAR_FIGURE;
+	}
 	key_text(name.text, shown[0]);
-	key_text(hit_key(s, c->examples[odd].hit), shown[1]);
-	key_text(text_of(&c->examples[odd]), shown[2]);
-	if (use == MIXTURE_OF_EXTREMES)
+	if (rule->why != nullptr)
+		return err_set(KV_EDATA, "cannot order '%s': %s", shown[0],
+			       rule->why);
+	if (use == USE_EXTREME && m->counts[MIXTURE_WORD] != 0)
+		culprit = &m->examples[MIXTURE_WORD];
+	key_text(hit_key(s, culprit->hit), shown[1]);
+	key_text(text_of(culprit), shown[2]);
+	if (use == USE_EXTREME)
 		return err_set(KV_EDATA,
 			       "cannot compare the values of '%s': '%s' has %s "
 			       "there, which has no certain place in the "
@@ -241,4 +178,24 @@ int mixture_judge(const struct value_mixture *c, const struct scope *s,
 		       "certain place in the order; " MEMBER_REMEDY
 		       ", or sort by 'text(%s)'",
 		       shown[0], shown[1], shown[2], shown[0]);
+}
+
+void mixture_append_key(struct buf *key, enum treatment order,
+			struct slice json)
+{
+	const size_t at = key->len;
+	char text[FIGURE_MAX];
+	size_t len;
+
+	if (order == TREAT_AS_TEXT && *json.data == '"' && json.len > 2)
+		scalar_of_text(key, unquoted(json), true);
+	else
+		scalar_of_json(key, json);
+	if (order != TREAT_AS_FIGURES || buf_failed(key) ||
+	    key->data[at] != SCALAR_FIGURE)
+		return;
+	len = MIN(key->len - at - 1, sizeof(text));
+	memcpy(text, key->data + at + 1, len);
+	key->len = at;
+	figure_append_key(key, slice_of(text, len));
 }

@@ -1,49 +1,61 @@
 /*
- * mixture.h - whether the values of a member have a meaningful order.
+ * mixture.h - the order of a member's values, for sorts, minima and maxima. It
+ * collects the facts from which text/rules.h chooses one.
  */
 #ifndef SEARCH_MIXTURE_H
 #define SEARCH_MIXTURE_H
 
 #include "search/filter/member.h"
-#include "search/text/scalar.h"
+#include "search/text/rules.h"
+
+/* The kinds of value that take part in an order. */
+enum mixture_kind : uint8_t {
+	MIXTURE_NUMBER,
+	MIXTURE_TIME,
+	MIXTURE_FIGURE,
+	MIXTURE_WORD,
+	MIXTURE_WORD_WITH_DIGITS,
+	MIXTURE_KINDS,
+};
 
 /* Starts as zeros. */
 struct value_mixture {
-	uint64_t counts[SCALAR_END]; /* all numbers are SCALAR_ZERO here */
-	/* The start of the JSON text of the first of each type. */
+	struct value_profile profile;
+	fact_set several; /* SEVERAL_SHAPES and SEVERAL_UNITS */
+	bool is_mixed;	  /* keys may not be in the order that is meant */
+	uint64_t counts[MIXTURE_KINDS];
+	/* The start of the JSON text of the first value, and of each kind's. */
 	struct mixture_example {
 		char text[56];
 		size_t len;
 		uint64_t hit;
-	} examples[SCALAR_END];
-	int first;	   /* the type of the first that has an order; or 0 */
-	bool has_code;	   /* like 007 */
-	bool is_unaligned; /* see notation_is_aligned() */
-	/* Bit X: there is the string X.10; there is one of X.1 to X.9. */
-	uint64_t tenths, earlier;
-	bool has_amount; /* like 7.05 */
+	} first, examples[MIXTURE_KINDS];
+	uint64_t unit; /* of the first figure */
 };
 
 /* `json` is the text that the key was made of. */
-void mixture_add(struct value_mixture *c, struct slice key, struct slice json,
+void mixture_add(struct value_mixture *m, struct slice key, struct slice json,
 		 uint64_t hit);
-void mixture_join(struct value_mixture *c, const struct value_mixture *later);
+void mixture_join(struct value_mixture *m, const struct value_mixture *later);
 
-/* Whether that value would show nothing new. */
-bool mixture_knows(const struct value_mixture *c, struct slice key,
-		   struct slice json);
+/* Whether that value would leave `is_mixed` as it is. */
+static inline bool mixture_knows(const struct value_mixture *m,
+				 struct slice key, struct slice json)
+{
+	return value_profile_knows(&m->profile, traits_of(key, json));
+}
 
-/* Whether keys are in the order meant, however many of each type there are. */
-bool mixture_is_plain(const struct value_mixture *c);
-/* The same from the terms of an index. */
+/* Whether an index shows that no choice of its values can be mixed. */
 bool mixture_is_pure(const struct scope *s, uint64_t path);
 
-/* 0: keys are in the order that is meant. MIXTURE_AS_TEXT: strings have to be
- * compared as text instead. KV_EDATA: there is no such order. */
-#define MIXTURE_AS_TEXT 1
-enum mixture_use { MIXTURE_OF_SORT, MIXTURE_OF_EXTREMES };
-[[nodiscard]] int mixture_judge(const struct value_mixture *c,
+/* Chooses the order for USE_SORT or USE_EXTREME. KV_EDATA: there is none. */
+[[nodiscard]] int mixture_judge(const struct value_mixture *m,
 				const struct scope *s, struct where_word name,
-				enum mixture_use use);
+				enum value_use use, enum treatment *order);
+
+/* Appends the key that a scalar has in that order. Words come last only in an
+ * ascending one. */
+void mixture_append_key(struct buf *key, enum treatment order,
+			struct slice json);
 
 #endif

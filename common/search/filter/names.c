@@ -8,6 +8,7 @@
 #include "search/text/typo.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 
 #define LISTED_MAX 8u
@@ -18,6 +19,15 @@
 #define FAR SIZE_MAX
 #define ENOUGH 1
 
+/* What a name like lower(city) or total-tax may refer to. */
+struct formula {
+	struct slice operands[16];
+	size_t n;
+	uint32_t found; /* bit i: operand i is a member */
+	bool needs_all; /* a dash is also usual within a name */
+	bool is_phrase;
+};
+
 struct nearest_name {
 	const struct scope *scope;
 	struct slice wanted;
@@ -26,6 +36,7 @@ struct nearest_name {
 	size_t distance;   /* of the best */
 	struct buf others; /* a few names, for a message */
 	size_t listed;
+	struct formula formula;
 };
 
 /* Without ASCII case and punctuation. Empty if the name is too long. */
@@ -67,11 +78,55 @@ static size_t distance(struct slice wanted, struct slice name)
 	return FAR;
 }
 
+static bool has_any(struct slice text, const char *set)
+{
+	for (size_t i = 0; i < text.len; i++)
+		if (byte_is_among(text.data[i], set))
+			return true;
+	return false;
+}
+
+static struct formula formula_of(struct slice name, bool is_alone)
+{
+	const bool has_operator = has_any(name, "(*+/");
+	const bool is_phrase =
+		!has_operator && is_alone && has_any(name, " \t");
+	const char *separators = is_phrase ? " \t" : "()*+/-";
+	struct formula f = {.needs_all = !has_operator && !is_phrase,
+			    .is_phrase = is_phrase};
+	struct decimal unused;
+
+	for (size_t from = 0, to = 0;
+	     to <= name.len && f.n < countof(f.operands) &&
+	     has_any(name, separators) && name.len <= WORD_MAX * 16;
+	     to++) {
+		struct slice word;
+
+		if (to < name.len && !byte_is_among(name.data[to], separators))
+			continue;
+		word = slice_strip(slice_of(name.data + from, to - from),
+				   " \t\"'");
+		from = to + 1;
+		if (word.len != 0 && !scalar_parse_decimal(word, &unused) &&
+		    (to == name.len || name.data[to] != '('))
+			f.operands[f.n++] = word;
+	}
+	return f;
+}
+
+static bool is_formula(const struct formula *f)
+{
+	return f->found != 0 && (!f->needs_all || f->found == (1U << f->n) - 1);
+}
+
 static void consider(struct nearest_name *n, struct slice name, bool is_outer)
 {
 	size_t d = distance(n->wanted, name);
 	char shown[KEY_TEXT_MAX];
 
+	for (size_t i = 0; i < n->formula.n; i++)
+		if (distance(n->formula.operands[i], name) == 0)
+			n->formula.found |= 1U << i;
 	if (d < n->distance) {
 		n->distance = d;
 		n->best.len = 0;
@@ -131,10 +186,27 @@ static int read_scanned(void *arg)
 	return read_hit(n, n->scope->scan->hit);
 }
 
-static int refuse(const struct scope *s, struct where_word name, size_t within)
+static int refuse_formula(const char *name, const struct formula *f)
 {
-	struct nearest_name n = {
-		.scope = s, .wanted = name.text, .distance = FAR};
+	return err_set(
+		KV_EDATA,
+		"no value has the member '%s', and %s. If it is a name, "
+		"put it in double quotes",
+		name,
+		f->is_phrase ? "a condition is PATH, !PATH, or PATH and a "
+			       "value with =, !=, ~, !~, <, <=, > or >= "
+			       "between them"
+			     : "there are no functions or arithmetic: compare "
+			       "a member itself, or print it with --columns");
+}
+
+static int refuse(const struct scope *s, struct where_word name, size_t within,
+		  bool is_alone)
+{
+	struct nearest_name n = {.scope = s,
+				 .wanted = name.text,
+				 .distance = FAR,
+				 .formula = formula_of(name.text, is_alone)};
 	const char *under =
 		s->query->prefix.len != 0 ? " under the prefix" : "";
 	char shown[2][KEY_TEXT_MAX];
@@ -143,16 +215,16 @@ static int refuse(const struct scope *s, struct where_word name, size_t within)
 			: member_visit_all(s, read_hit, &n);
 
 	key_text(name.text, shown[0]);
-	if (r < 0 || n.distance > within)
+	if (r >= 0 && n.distance > TYPO && is_formula(&n.formula))
+		r = refuse_formula(shown[0], &n.formula);
+	else if (r < 0 || n.distance > within)
 		r = MIN(r, 0);
 	else if (n.distance != FAR)
 		r = err_set(
 			KV_EDATA,
 			"no value%s has the member '%s'; did you mean '%s'?%s",
 			under, shown[0], key_text(buf_slice(&n.best), shown[1]),
-			within != FAR ? " If not, put the name in double "
-					"quotes"
-				      : "");
+			" If not, put the name in double quotes");
 	else
 		r = err_set(KV_EDATA, "no value%s has the member '%s'%s%.*s",
 			    under, shown[0],
@@ -165,7 +237,12 @@ static int refuse(const struct scope *s, struct where_word name, size_t within)
 	return r;
 }
 
-int names_check(const struct scope *s, struct where_word name)
+static bool is_trusted(struct where_word name)
+{
+	return name.quote != 0 || name.has_quoted_names;
+}
+
+int names_check(const struct scope *s, struct where_word name, bool is_alone)
 {
 	char shown[KEY_TEXT_MAX];
 
@@ -174,18 +251,18 @@ int names_check(const struct scope *s, struct where_word name)
 			       "no value has the member '%s': a condition "
 			       "takes a period, as in day=2026-03",
 			       key_text(name.text, shown));
-	return name.quote != 0 ? 0 : refuse(s, name, TYPO);
+	return is_trusted(name) ? 0 : refuse(s, name, TYPO, is_alone);
 }
 
 int names_refuse(const struct scope *s, struct where_word name)
 {
-	return refuse(s, name, FAR);
+	return is_trusted(name) ? 0 : refuse(s, name, FAR, false);
 }
 
 int names_require(const struct scope *s, struct where_word name, uint64_t path)
 {
 	char shown[KEY_TEXT_MAX];
-	int r = member_has_scalar(s, path);
+	int r = member_has_types(s, path, SCALAR_NULL, SCALAR_BLANK);
 
 	if (r != 0)
 		return MIN(r, 0);

@@ -10,9 +10,11 @@
 #include "search/filter/member.h"
 
 /* For a member that no value has: KV_EDATA if it looks like a typo of another,
- * unless it is quoted. */
-[[nodiscard]] int names_check(const struct scope *s, struct where_word name);
-/* KV_EDATA in any case, with a similar name if there is one. */
+ * or like a formula over others. With `is_alone`, no operator follows the name,
+ * so it may also be a phrase about them. A quoted name is never refused. */
+[[nodiscard]] int names_check(const struct scope *s, struct where_word name,
+			      bool is_alone);
+/* KV_EDATA unless it is quoted, with a similar name if there is one. */
 [[nodiscard]] int names_refuse(const struct scope *s, struct where_word name);
 
 /* For a member at which no match has a scalar: KV_EDATA if no value has. */

@@ -34,6 +34,8 @@
 /* Ends a walk. */
 #define ENOUGH 1
 
+constexpr int REORDERED = 1;
+
 struct offer {
 	struct slice key;
 	uint64_t hit;
@@ -53,6 +55,7 @@ struct ordering {
 	uint64_t paths[WHERE_ORDER_MAX];
 	bool has_scalar[WHERE_ORDER_MAX]; /* in a match that was read */
 	struct value_mixture *mixtures;	  /* for each key */
+	enum treatment orders[WHERE_ORDER_MAX];
 	bool counts_types;
 	struct slice glimpsed; /* the name, if a scan may dismiss documents */
 	bool has_dismissed;
@@ -247,13 +250,15 @@ static int cut(struct ordering *o)
 /* In o->room, which has to be checked for failure. */
 static struct slice key_of(struct ordering *o, size_t k, struct slice json)
 {
+	const enum treatment order = o->orders[k];
+
 	o->room.len = 0;
-	if (o->by.keys[k].as_text && *json.data == '"' && json.len > 2)
-		scalar_of_text(&o->room, slice_of(json.data + 1, json.len - 2),
-			       true);
-	else
-		scalar_of_json(&o->room, json);
-	return scalar_value(buf_slice(&o->room));
+	mixture_append_key(&o->room, order, json);
+	if (order < TREAT_WORDS_LAST || !o->by.keys[k].descending ||
+	    buf_failed(&o->room) || *o->room.data != SCALAR_STRING)
+		return scalar_value(buf_slice(&o->room));
+	*o->room.data = 0; /* it is below every type */
+	return buf_slice(&o->room);
 }
 
 /* Sets best->key to the value that sorts first at sort key k. */
@@ -406,7 +411,7 @@ static int offer_by_value(struct ordering *o)
 	struct value_range all;
 	int r = 0;
 
-	if (o->by.keys[0].as_text) /* the terms are in another order */
+	if (o->orders[0] != TREAT_AS_KEYS) /* the terms are in another order */
 		return doc_set_visit(o->set, offer_read, o);
 	values_open_all(&all, o->set->part, o->paths[0]);
 	if (member_read_cost(o->set->part, o->left) <
@@ -436,22 +441,23 @@ static int offer_part(struct ordering *o)
 
 /* ---- the order that is meant ---- */
 
-/* MIXTURE_AS_TEXT if a key has become one to sort as text, 0, or KV_EDATA. */
+/* REORDERED if a key has got another order, 0, or KV_EDATA. */
 static int judge(struct ordering *o)
 {
 	int result = 0;
 
 	o->counts_types = false;
 	for (size_t k = 0; k < o->by.n; k++) {
-		struct where_order_key *by = &o->by.keys[k];
-		int r = by->as_text ? 0
-				    : mixture_judge(&o->mixtures[k], o->scope,
-						    by->path, MIXTURE_OF_SORT);
+		int r;
 
-		if (r < 0)
+		if (o->orders[k] != TREAT_AS_KEYS)
+			continue;
+		r = mixture_judge(&o->mixtures[k], o->scope, o->by.keys[k].path,
+				  USE_SORT, &o->orders[k]);
+		if (r != 0)
 			return r;
-		by->as_text |= r == MIXTURE_AS_TEXT;
-		result |= r;
+		if (o->orders[k] != TREAT_AS_KEYS)
+			result = REORDERED;
 	}
 	return result;
 }
@@ -474,7 +480,7 @@ static int offer_indexed(struct ordering *o)
 	int r = 0;
 
 	for (size_t k = 0; k < o->by.n; k++)
-		o->counts_types |= !o->by.keys[k].as_text &&
+		o->counts_types |= o->orders[k] == TREAT_AS_KEYS &&
 				   !mixture_is_pure(s, o->paths[k]);
 	for (; o->counts_types && o->part < s->nparts && r == 0; o->part++)
 		r = doc_set_visit(&s->selected[o->part], count_doc, o);
@@ -501,7 +507,7 @@ static int offer_current(void *state)
 	struct ordering *o = state;
 	uint64_t hit = o->scope->scan->hit;
 
-	if (o->worst.len != 0 && mixture_is_plain(o->mixtures) &&
+	if (o->worst.len != 0 && !o->mixtures->is_mixed &&
 	    json_glimpse(o->scope->scan->value, o->glimpsed, is_after_worst,
 			 o)) {
 		o->has_dismissed = true;
@@ -536,6 +542,7 @@ static void *fork_lane(const void *state, const struct scope *lane)
 		.first.descending = from->first.descending,
 	};
 	memcpy(o->paths, from->paths, sizeof(o->paths));
+	memcpy(o->orders, from->orders, sizeof(o->orders));
 	if (o->mixtures != NULL)
 		return o;
 	free(o);
@@ -584,11 +591,11 @@ static int offer_scanned(struct ordering *o)
 	if (o->by.n == 1 && o->scope->query->nwhere == 0)
 		o->glimpsed = member_last_name(o->by.keys[0].path);
 	r = offer_anew(o);
-	if (r == 0 && o->has_dismissed && !mixture_is_plain(o->mixtures))
+	if (r == 0 && o->has_dismissed && o->mixtures->is_mixed)
 		r = offer_anew(o);
 	if (r == 0)
 		r = judge(o);
-	return r != MIXTURE_AS_TEXT ? r : offer_anew(o);
+	return r != REORDERED ? r : offer_anew(o);
 }
 
 /* ---- the result ---- */
@@ -624,8 +631,11 @@ int order_selected(struct top *top)
 
 	if (r != 0 || o.wanted == 0)
 		return r;
-	for (size_t i = 0; i < o.by.n && r == 0; i++)
+	for (size_t i = 0; i < o.by.n && r == 0; i++) {
+		o.orders[i] =
+			o.by.keys[i].as_text ? TREAT_AS_TEXT : TREAT_AS_KEYS;
 		r = member_resolve(s, o.by.keys[i].path, &o.paths[i]);
+	}
 	o.first.descending = o.by.keys[0].descending;
 	o.mixtures = calloc(o.by.n + 1, sizeof(*o.mixtures));
 	if (r == 0 && o.mixtures == NULL)

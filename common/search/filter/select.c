@@ -11,9 +11,9 @@
  */
 #include "search/filter/select.h"
 
-#include "search/filter/condition.h"
-#include "search/text/scalar.h"
+#include "search/filter/evidence.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -24,9 +24,10 @@
 
 struct selecting {
 	const struct scope *scope;
-	struct condition *conditions;
+	struct condition *conditions; /* a lane shares them */
+	struct evidence evidence[SEARCH_WHERE_MAX];
 	size_t n;
-	struct buf room;
+	struct condition_room room;
 
 	/* The current part. */
 	unsigned part;
@@ -49,25 +50,30 @@ static int selecting_init(struct selecting *x, const struct scope *s)
 	x->conditions = calloc(q->nwhere + 1, sizeof(*x->conditions));
 	if (x->conditions == NULL)
 		return no_memory();
-	for (; r == 0 && x->n < q->nwhere; x->n++)
+	assert(q->nwhere <= SEARCH_WHERE_MAX);
+	for (; r == 0 && x->n < q->nwhere; x->n++) {
 		r = condition_init(&x->conditions[x->n], s, q->where[x->n]);
+		x->evidence[x->n] = evidence_begin(&x->conditions[x->n]);
+	}
 	return r;
 }
 
-/* The conditions of a lane are copies. */
 static void selecting_release(struct selecting *x)
 {
 	for (size_t i = 0; i < x->n && x->scope->parent == NULL; i++)
 		condition_release(&x->conditions[i]);
-	free(x->conditions);
-	buf_release(&x->room);
+	if (x->scope->parent == NULL)
+		free(x->conditions);
+	buf_release(&x->room.key);
+	buf_release(&x->room.json);
 }
 
 /* Returns `r`, or else what the conditions conclude. */
 static int selecting_end(struct selecting *x, int r)
 {
 	for (size_t i = 0; i < x->n && r == 0; i++)
-		r = condition_conclude(&x->conditions[i], x->scope);
+		r = evidence_conclude(&x->evidence[i], &x->conditions[i],
+				      x->scope, &x->room);
 	selecting_release(x);
 	return r;
 }
@@ -84,15 +90,18 @@ static int test_document(struct selecting *x, uint64_t hit)
 	struct slice culprit = {0}, text = {0};
 
 	for (size_t i = 0; i < x->n; i++) {
-		struct condition *c = &x->conditions[i];
+		const struct condition *c = &x->conditions[i];
 		/* One value can take many long patterns. */
-		const int r = c->pattern != NULL ? scope_check(x->scope) : 0;
+		const int r =
+			c->operand.pattern != NULL ? scope_check(x->scope) : 0;
 
 		if (r != 0)
 			return r;
-		if ((all != TRUTH_NO && any != TRUTH_YES) ||
-		    !condition_is_settled(c)) {
-			enum truth truth = condition_test(c, x->scope->json,
+		if (x->evidence[i].wanted != 0)
+			evidence_note(&x->evidence[i], c, x->scope, hit,
+				      &x->room);
+		if (all != TRUTH_NO && any != TRUTH_YES) {
+			enum truth truth = condition_test(c, x->scope, hit,
 							  &x->room, &text);
 
 			any = MAX(any, truth);
@@ -108,7 +117,7 @@ static int test_document(struct selecting *x, uint64_t hit)
 		all = MIN(all, any);
 		any = TRUTH_NO;
 	}
-	if (buf_failed(&x->room))
+	if (buf_failed(&x->room.key) || buf_failed(&x->room.json))
 		return no_memory();
 	if (all == TRUTH_UNKNOWN)
 		return condition_refuse(doubted, hit_key(x->scope, hit),
@@ -148,6 +157,7 @@ static int read_suspect(void *arg, uint32_t doc)
 /* A condition in one part. It may stand for several bounds of one member. */
 struct term_test {
 	enum where_op op;
+	bool is_key; /* no term decides that */
 	uint64_t path;
 	struct key_spans met, undecided;
 	size_t first, n; /* of the condition and its alternatives */
@@ -212,6 +222,12 @@ static int find(struct selecting *x, const struct term_test *t)
 	int r = 0;
 
 	x->found = (struct doc_set){.part = p};
+	if (t->is_key) {
+		doc_set_add_all(&x->suspects);
+		if (t->op != WHERE_MISSING)
+			doc_set_add_all(&x->found);
+		return 0;
+	}
 	if (t->op < WHERE_EQ)
 		doc_set_add_term(&x->found,
 				 value_find(p, t->path, slice_str("")));
@@ -227,7 +243,9 @@ static int find(struct selecting *x, const struct term_test *t)
 static struct term_test test_of(const struct selecting *x, size_t i)
 {
 	const struct condition *c = &x->conditions[i];
-	struct term_test t = {c->op, c->path, c->met, c->undecided, i, 1, 0};
+	const struct operand *o = &c->operand;
+	struct term_test t = {o->op,	    c->is_key, c->path, o->met,
+			      o->undecided, i,	       1,	0};
 
 	while (search_is_alternative(x->scope->query, i + t.n))
 		t.n++;
@@ -283,7 +301,7 @@ static bool join(struct term_test *into, const struct term_test *t,
 	struct key_spans both = {0};
 
 	if (into->op < WHERE_LT || t->op < WHERE_LT || into->n + t->n != 2 ||
-	    into->path != t->path ||
+	    into->path != t->path || into->is_key || t->is_key ||
 	    into->undecided.n + t->undecided.n > SPANS_MAX ||
 	    !values_are_single(p, t->path))
 		return false;
@@ -434,11 +452,11 @@ static bool is_dismissed(struct selecting *x, struct slice value)
 	bool fails = false, all_fail = true; /* of the current alternatives */
 
 	for (size_t i = 0; i < x->n; i++) {
-		struct condition *c = &x->conditions[i];
-		bool is_settled = condition_is_settled(c);
+		bool is_settled = x->evidence[i].wanted == 0;
 
 		if ((!is_settled || (!fails && all_fail)) &&
-		    !condition_dismisses(c, value, &x->room)) {
+		    !evidence_dismisses(&x->evidence[i], &x->conditions[i],
+					value, &x->room)) {
 			if (!is_settled)
 				return false;
 			all_fail = false;
@@ -487,17 +505,17 @@ static void *fork_lane(const void *state, const struct scope *lane)
 		return NULL;
 	*x = (struct selecting){
 		.scope = lane,
-		.conditions = calloc(from->n + 1, sizeof(*x->conditions)),
+		.conditions = from->conditions,
 		.n = from->n,
 		.ops = from->ops,
 		.state = from->ops != NULL ? from->ops->fork(from->state, lane)
 					   : NULL,
 	};
-	if (x->conditions == NULL || (x->ops != NULL && x->state == NULL)) {
+	if (x->ops != NULL && x->state == NULL) {
 		free_lane(x);
 		return NULL;
 	}
-	memcpy(x->conditions, from->conditions, x->n * sizeof(*x->conditions));
+	memcpy(x->evidence, from->evidence, x->n * sizeof(*x->evidence));
 	return x;
 }
 
@@ -506,7 +524,8 @@ static int join_lane(void *state, void *forked)
 	struct selecting *x = state, *lane = forked;
 
 	for (size_t i = 0; i < x->n; i++)
-		condition_join(&x->conditions[i], &lane->conditions[i]);
+		evidence_join(&x->evidence[i], &x->conditions[i],
+			      &lane->evidence[i]);
 	return x->ops != NULL ? x->ops->join(x->state, lane->state) : 0;
 }
 
@@ -577,7 +596,8 @@ int row_filter_test(struct row_filter *f, const struct item *item)
 bool row_filter_is_settled(const struct row_filter *f)
 {
 	for (size_t i = 0; i < f->selecting.n; i++)
-		if (!condition_is_settled(&f->selecting.conditions[i]))
+		if (!evidence_is_clear(&f->selecting.evidence[i],
+				       &f->selecting.conditions[i]))
 			return false;
 	return true;
 }

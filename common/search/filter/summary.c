@@ -13,7 +13,7 @@ static bool adds(const struct group_summary *y)
 }
 
 static struct group_summary fresh(const struct scope *s, struct where_item item,
-				  uint64_t path, bool as_text)
+				  uint64_t path, enum treatment order)
 {
 	return (struct group_summary){
 		item,
@@ -21,14 +21,14 @@ static struct group_summary fresh(const struct scope *s, struct where_item item,
 		{.scope = s,
 		 .path = path,
 		 .greatest = item.function == WHERE_MAX,
-		 .as_text = as_text},
+		 .order = order},
 	};
 }
 
 static struct group_summary emptied(const struct group_summary *y,
 				    const struct scope *s)
 {
-	return fresh(s, y->item, y->total.path, y->extremes.as_text);
+	return fresh(s, y->item, y->total.path, y->extremes.order);
 }
 
 int summaries_init(struct summaries *x, const struct scope *s,
@@ -43,7 +43,8 @@ int summaries_init(struct summaries *x, const struct scope *s,
 		uint64_t path;
 
 		r = member_resolve(s, items->items[x->n].path, &path);
-		x->list[x->n] = fresh(s, items->items[x->n], path, false);
+		x->list[x->n] =
+			fresh(s, items->items[x->n], path, TREAT_AS_KEYS);
 	}
 	return r;
 }
@@ -132,17 +133,16 @@ int summaries_judge(struct summaries *x)
 
 	for (struct group_summary *y = x->list; y != x->list + x->n; y++) {
 		struct extremes *e = &y->extremes;
-		int r = e->as_text ? 0
-				   : mixture_judge(&e->mixture, e->scope,
-						   y->item.path,
-						   MIXTURE_OF_EXTREMES);
+		int r;
 
-		if (r < 0)
+		if (adds(y) || e->order != TREAT_AS_KEYS)
+			continue;
+		r = mixture_judge(&e->mixture, e->scope, y->item.path,
+				  USE_EXTREME, &e->order);
+		if (r != 0)
 			return r;
-		if (r == MIXTURE_AS_TEXT) {
-			e->as_text = true;
+		if (e->order != TREAT_AS_KEYS)
 			verdict = SUMMARIES_AGAIN;
-		}
 	}
 	return verdict;
 }

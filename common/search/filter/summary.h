@@ -35,7 +35,7 @@ void summaries_clear(struct summaries *x);
 /* Adds what a fork has seen, apart from its groups. */
 void summaries_join(struct summaries *x, const struct summaries *from);
 
-/* After a pass. SUMMARIES_AGAIN: a member has to be compared as text, and the
+/* After a pass. SUMMARIES_AGAIN: a member needs another order, and the
  * pass repeated. KV_EDATA: its values have no order. */
 #define SUMMARIES_AGAIN 1
 [[nodiscard]] int summaries_judge(struct summaries *x);

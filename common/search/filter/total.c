@@ -8,7 +8,7 @@
 #include "search/filter/total.h"
 
 #include "search/filter/member.h"
-#include "search/text/scalar.h"
+#include "search/text/rules.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -181,25 +181,29 @@ static int refuse(const struct totalling *t, struct slice json)
 
 static int add_value(struct totalling *t, struct slice json)
 {
-	struct slice text = json;
 	struct decimal d;
 
-	if (*json.data == '"') {
-		t->room.len = 0;
-		scalar_of_text(&t->room, slice_of(json.data + 1, json.len - 2),
-			       true);
-		if (buf_failed(&t->room))
-			return no_memory();
-		text = slice_from(buf_slice(&t->room), 1);
-	}
-	if ((*json.data != '"' || notation_is_numeral(text)) &&
-	    scalar_parse_decimal(text, &d))
+	if (*json.data != '"' && scalar_parse_decimal(json, &d))
 		return add_number(t, d);
-	/* The placeholders include null and NaN. */
-	if (text.len != 0 && !notation_is_placeholder(text))
+	if (*json.data == '{')
 		return refuse(t, json);
-	t->sum.skipped++;
-	return 0;
+	t->room.len = 0;
+	scalar_of_json(&t->room, json);
+	if (buf_failed(&t->room))
+		return no_memory();
+	if (!scalar_is_number(buf_slice(&t->room))) {
+		if (rule_find(USE_SUM, traits_kind(buf_slice(&t->room)))
+			    ->treatment == TREAT_AS_MISTAKE)
+			return refuse(t, json);
+		t->sum.skipped++;
+		return 0;
+	}
+	t->room.len = 0;
+	scalar_of_text(&t->room, slice_of(json.data + 1, json.len - 2), true);
+	if (buf_failed(&t->room))
+		return no_memory();
+	(void)scalar_parse_decimal(slice_from(buf_slice(&t->room), 1), &d);
+	return add_number(t, d);
 }
 
 static void clear_current(struct totalling *t)

@@ -11,7 +11,7 @@
 #include "base/algo/radix_sort.h"
 #include "search/index/values.h"
 #include "search/text/json_values.h"
-#include "search/text/scalar.h"
+#include "search/text/traits.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -246,7 +246,17 @@ static bool add_values(struct builder *b, struct slice json)
 
 	if ((b->wants & INDEX_MEMBERS) == 0 && (b->flags & PART_HAS_JSON) != 0)
 		return true;
-	for (json_values_open(v, json); json_values_next(v);) {
+	json_values_open(v, json);
+	if (json_values_are_object(v)) {
+		b->flags |= PART_HAS_JSON | (~b->wants & INDEX_MEMBERS);
+		if ((b->wants & INDEX_MEMBERS) != 0 &&
+		    !add_value(b, PATH_ROOT, slice_str(OBJECT_KEY), 1))
+			return false;
+	}
+	while (json_values_next(v)) {
+		char room[TRAITS_KEY_BYTES];
+		struct slice key;
+
 		b->flags |= PART_HAS_JSON | (~b->wants & INDEX_MEMBERS);
 		if ((b->wants & index_member(v->path)) == 0)
 			continue;
@@ -257,8 +267,10 @@ static bool add_values(struct builder *b, struct slice json)
 			continue;
 		b->key.len = 0;
 		scalar_of_json(&b->key, v->text);
-		if (buf_failed(&b->key) ||
-		    !add_value(b, v->path, buf_slice(&b->key), 1))
+		key = buf_slice(&b->key);
+		if (buf_failed(&b->key) || !add_value(b, v->path, key, 1) ||
+		    !add_value(b, v->path,
+			       traits_key(traits_of(key, v->text), room), 1))
 			return false;
 	}
 	return true;

@@ -9,11 +9,15 @@
  *
  * The term with the empty key occurs in each document that has more than the
  * empty string at the path: twice if it has several values there, or an array.
+ * After the values of a path come their traits (text/traits.h).
  */
 #ifndef SEARCH_VALUES_H
 #define SEARCH_VALUES_H
 
 #include "search/index/terms.h"
+
+/* Each document that is an object has this key at PATH_ROOT. */
+#define OBJECT_KEY "{"
 
 #define VALUE_PREFIX 9u
 #define VALUE_HEAD (WORD_MAX - VALUE_PREFIX - sizeof(uint64_t))

@@ -201,3 +201,18 @@ enum date_reading date_parse(struct date_reader *r, struct slice cell,
 	}
 	return DATE_NONE;
 }
+
+void date_parse_both(struct date_reader *r, struct slice cell,
+		     enum date_reading as[2], char iso[2][DATE_TEXT_MAX])
+{
+	as[1] = date_parse(r, cell, true, iso[1]);
+	as[0] = as[1];
+	if (as[1] == DATE_CERTAIN)
+		memcpy(iso[0], iso[1], DATE_TEXT_MAX);
+	/* Nobody writes the month first with dots. */
+	else if (as[1] != DATE_NONE &&
+		 (cell.data[1] == '.' || cell.data[2] == '.'))
+		as[0] = DATE_NONE;
+	else
+		as[0] = date_parse(r, cell, false, iso[0]);
+}

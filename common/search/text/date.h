@@ -25,4 +25,8 @@ enum date_reading {
 enum date_reading date_parse(struct date_reader *r, struct slice cell,
 			     bool day_first, char iso[DATE_TEXT_MAX]);
 
+/* The readings with the month first, and with the day first. */
+void date_parse_both(struct date_reader *r, struct slice cell,
+		     enum date_reading as[2], char iso[2][DATE_TEXT_MAX]);
+
 #endif

@@ -1,7 +1,7 @@
 /*
  * expr.c - reads what people type.
  *
- *	any	= all { "OR" all }
+ *	any	= all { ( "OR" | "|" ) all }
  *	all	= item { item }
  *	item	= [ "NOT" | "-" ] ( "(" any ")" | phrase { "," phrase } )
  *
@@ -13,6 +13,7 @@
 #include "search/text/expr.h"
 
 #include "base/err.h"
+#include "search/text/reading.h"
 
 #include <stdlib.h>
 
@@ -147,7 +148,7 @@ static void skip_blanks(struct parser *p)
 static bool ends_chunk(const struct parser *p, const char *at)
 {
 	return at == p->end || *at == '"' || *at == '(' || *at == ')' ||
-	       after_blank(p, at) != NULL;
+	       *at == '|' || after_blank(p, at) != NULL;
 }
 
 static bool is_digit(char c)
@@ -194,6 +195,14 @@ static bool accept(struct parser *p, const char *operator)
 	p->at += name.len;
 	skip_blanks(p);
 	return true;
+}
+
+static bool accept_bar(struct parser *p)
+{
+	const bool is_bar = p->at < p->end && *p->at == '|';
+
+	p->at += is_bar;
+	return is_bar;
 }
 
 /* Passes dashes by. One right before a word excludes it; more are punctuation,
@@ -257,6 +266,34 @@ static uint32_t join(struct parser *p, const struct list *list,
 	return add_node(p, &node);
 }
 
+static bool has_same_words(struct slice a, struct slice b)
+{
+	struct words x, y;
+
+	words_begin(&x, a, NULL);
+	words_begin(&y, b, NULL);
+	for (;;) {
+		const bool has_x = words_next(&x), has_y = words_next(&y);
+
+		if (!has_x || !has_y || !slice_eq(x.word, y.word))
+			return !has_x && !has_y;
+	}
+}
+
+/* An import stores 49,99 as 49.99, and 12/31/2026 as 2026-12-31. */
+static uint32_t add_with_readings(struct parser *p, struct slice text)
+{
+	const struct readings r = readings_of(text);
+	struct list list = {0};
+
+	append(p, &list, add_phrase(p, text, false));
+	for (size_t i = 0; i < r.n && !r.is_guess && p->result == 0; i++)
+		if (!has_same_words(text, slice_str(r.texts[i])))
+			append(p, &list,
+			       add_phrase(p, slice_str(r.texts[i]), false));
+	return join(p, &list, EXPR_ANY);
+}
+
 static uint32_t parse_chunk(struct parser *p)
 {
 	struct list list = {0};
@@ -265,7 +302,9 @@ static uint32_t parse_chunk(struct parser *p)
 		struct slice text = read_piece(p);
 		bool prefix = text.len != 0 && text.data[text.len - 1] == '*';
 
-		append(p, &list, add_phrase(p, text, prefix));
+		append(p, &list,
+		       prefix ? add_phrase(p, text, true)
+			      : add_with_readings(p, text));
 	} while (p->result == 0 && !ends_chunk(p, p->at));
 	return join(p, &list, p->any ? EXPR_ANY : EXPR_ALL);
 }
@@ -310,7 +349,7 @@ static uint32_t parse_all(struct parser *p, unsigned depth)
 			dash = accept_dashes(p);
 			continue;
 		}
-		if (is_operator(p, slice_str("OR")))
+		if (*p->at == '|' || is_operator(p, slice_str("OR")))
 			break;
 		node = parse_item(p, depth);
 		if (node != EXPR_NONE) {
@@ -329,7 +368,7 @@ static uint32_t parse_any(struct parser *p, unsigned depth)
 
 	do
 		append(p, &list, parse_all(p, depth));
-	while (p->result == 0 && accept(p, "OR"));
+	while (p->result == 0 && (accept(p, "OR") || accept_bar(p)));
 	if (p->at < p->end && *p->at == ')')
 		p->at++;
 	return join(p, &list, EXPR_ANY);

@@ -9,6 +9,7 @@
 #include "search/text/json_values.h"
 
 #include "base/bytes.h"
+#include "base/text.h"
 
 #include <assert.h>
 
@@ -224,6 +225,15 @@ static bool has_same_layout(struct json_values *v)
 	}
 	return (size_t)(v->end - at) == v->last_gap &&
 	       bytes_equal(at, gap, v->last_gap);
+}
+
+bool json_values_are_object(const struct json_values *v)
+{
+	const struct slice text = text_without_bom(
+		slice_of(v->start, (size_t)(v->end - v->start)));
+	const char *at = json_skip_space(text.data, v->end);
+
+	return at != v->end && *at == '{';
 }
 
 void json_values_open(struct json_values *v, struct slice value)

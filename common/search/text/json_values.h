@@ -92,6 +92,9 @@ static inline bool json_values_find(struct json_values *v, uint64_t path)
 	return false;
 }
 
+/* Whether the whole value is an object. */
+bool json_values_are_object(const struct json_values *v);
+
 /* All of the current one. What it contains is then skipped. */
 struct slice json_values_take(struct json_values *v);
 

@@ -11,7 +11,6 @@
 
 #define NUMERAL_MAX 22u /* bytes; its key must not be cut in the index */
 #define TIME_MAX 35u
-#define FIGURE_MAX 48u
 #define UNIT_LETTERS_MAX 10u
 #define DAY 86400
 

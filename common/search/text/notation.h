@@ -28,6 +28,8 @@ struct time_span {
 bool notation_time(struct slice text, struct time_span *out);
 struct time_span notation_year(int year);
 
+constexpr size_t FIGURE_MAX = 48; /* bytes */
+
 /* An amount, date or time in another notation: 1,200 or $5, 4 kg, 8:30,
  * 31/01/2026 or Mar 3. */
 bool notation_is_figure(struct slice text);

@@ -34,7 +34,7 @@ static const char *const names[] = {[SCALAR_NULL] = "null",
 				    [SCALAR_FALSE] = "false",
 				    [SCALAR_TRUE] = "true"};
 
-bool scalar_of_name(struct buf *key, struct slice text)
+static bool scalar_of_name(struct buf *key, struct slice text)
 {
 	for (int type = SCALAR_NULL; type <= SCALAR_TRUE; type++) {
 		if (slice_eq(text, slice_str(names[type]))) {
@@ -215,6 +215,12 @@ static void append_spelling(struct buf *key, enum scalar_spelling kind,
 	buf_append_char(key, SPELLING_END);
 }
 
+void scalar_of_spelling(struct buf *key, struct slice number, struct slice text)
+{
+	(void)scalar_of_number(key, number);
+	append_spelling(key, SPELLING_EQUAL, text);
+}
+
 static void append_numeral(struct buf *key, struct slice text)
 {
 	bool has_point = memchr(text.data, '.', text.len) != NULL;
@@ -269,6 +275,22 @@ struct slice scalar_spelling(struct slice key)
 
 	return at == key.len ? slice_str("")
 			     : slice_of(key.data + at + 2, key.len - at - 3);
+}
+
+bool scalar_is_code(struct slice key)
+{
+	const struct slice spelling = scalar_spelling(key);
+
+	return spelling.len != 0 && spelling.data[-1] == SPELLING_CODE;
+}
+
+int scalar_magnitude(struct slice key)
+{
+	const unsigned flip = *key.data == SCALAR_NEGATIVE ? 0xff : 0;
+
+	return *key.data == SCALAR_ZERO
+		       ? 0
+		       : (int)((unsigned char)key.data[1] ^ flip) - SMALL_BIAS;
 }
 
 bool scalar_is_string(struct slice key)

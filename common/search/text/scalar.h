@@ -45,6 +45,11 @@ static inline bool scalar_is_number(struct slice key)
 struct slice scalar_spelling(struct slice key);
 /* The key without it. */
 struct slice scalar_value(struct slice key);
+/* Whether it is that of a numeral like 007. */
+bool scalar_is_code(struct slice key);
+/* Of a number: how many digits precede its point, or minus how many zeros
+ * follow that. It is exact up to 126. */
+int scalar_magnitude(struct slice key);
 /* Whether scalar_write() appends a string. */
 bool scalar_is_string(struct slice key);
 
@@ -68,10 +73,11 @@ void scalar_of_string(struct buf *key, struct slice text, bool escaped);
 void scalar_of_time(struct buf *key, int64_t seconds, uint32_t nanoseconds);
 /* False: the text is no number, such as 12, -0.5, +1e3 or .5. */
 bool scalar_of_number(struct buf *key, struct slice text);
+/* Of a string that is to sort as that number. */
+void scalar_of_spelling(struct buf *key, struct slice number,
+			struct slice text);
 /* As SCALAR_STRING, whatever its notation. */
 void scalar_of_text(struct buf *key, struct slice text, bool escaped);
-/* False: it is not true, false or null. */
-bool scalar_of_name(struct buf *key, struct slice text);
 
 /* Appends a string without quotes or escapes, and other scalars as JSON. False:
  * it is not a key. */
