@@ -189,15 +189,16 @@ struct kv_query {
 	size_t dims;
 };
 
-/* A value of a member, and how many matches have it. */
+/* A value of a member, and how many matches have it. The empty string also
+ * stands for null and for a missing member. */
 struct kv_group {
 	const char *value; /* no NUL behind it */
 	size_t value_len;
-	bool is_string; /* else a number, true, false or null, as JSON */
+	bool is_string; /* else a number, true or false, as JSON */
 	uint64_t count;
 };
 
-/* As kv_hit_fn; the largest group comes first. */
+/* As kv_hit_fn; the largest group comes first, and the empty one last. */
 typedef int kv_group_fn(void *arg, const struct kv_group *group);
 
 /* The sum of a member over a group of matches. */

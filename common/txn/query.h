@@ -16,10 +16,12 @@
  * The language of a query (SEARCH_WORDS, SEARCH_BOTH):
  *
  *	python programming	both words, anywhere in the value
- *	python OR java		either, also with |; a row of words binds
- * tighter python NOT java		also: python -java "machine learning"
- *	a phrase: the words one behind the other prog*			words
- * that begin like this (java OR python) code	brackets
+ *	python OR java		either; a row of words binds tighter
+ *	python | java		the same
+ *	python NOT java		also: python -java
+ *	"machine learning"	a phrase: the words one behind the other
+ *	prog*			words that begin like this
+ *	(java OR python) code	brackets
  *
  * Upper and lower case, accents and compatibility forms make no difference.
  * What is written without a space between is a phrase: e-mail finds "e-mail"
@@ -174,7 +176,7 @@ static inline int search_refuse_reply(size_t reply_max)
 enum search_group {
 	SEARCH_GROUP_NONE,
 	SEARCH_GROUP_STRING,  /* without quotes or escapes */
-	SEARCH_GROUP_LITERAL, /* a number, true, false or null, as JSON */
+	SEARCH_GROUP_LITERAL, /* a number, true or false, as JSON */
 	SEARCH_GROUP_ALL,     /* of a sum without count_by; the key is empty */
 	/* The key is cells: the group's values, its count, and its summaries.
 	 */

@@ -18,12 +18,14 @@ constexpr int64_t DAY = 86400;
 static int is_relative(const struct condition *c, const struct scope *s,
 		       const struct where *w, struct relative_time *time)
 {
-	if (w->op < WHERE_EQ || where_is_pattern(w->op) ||
-	    w->operand.quote != 0 ||
-	    !relative_read(s->query->calendar, w->operand.text, time))
-		return 0;
-	if (w->op < WHERE_LT || c->is_key || s->view == nullptr)
-		return 1;
+	const int r = w->op < WHERE_EQ || where_is_pattern(w->op) ||
+				      w->operand.quote != 0
+			      ? 0
+			      : relative_read(s->query->calendar,
+					      w->operand.text, time);
+
+	if (r <= 0 || w->op < WHERE_LT || c->is_key || s->view == nullptr)
+		return r;
 	return member_has_types(s, c->path, SCALAR_NEGATIVE, SCALAR_FIGURE);
 }
 
@@ -257,7 +259,7 @@ enum truth condition_test(const struct condition *c, const struct scope *s,
 
 static const char *advise(const struct operand *o, struct slice culprit)
 {
-	if (*culprit.data == '"' && (o->is_time || o->number.len != 0))
+	if (*culprit.data == '"' && !o->is_word)
 		return MEMBER_REMEDY ", or quote the value to compare text";
 	if (*culprit.data == '"')
 		return "write a plain number, a date or a time like '30 days "

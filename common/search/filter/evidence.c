@@ -291,7 +291,9 @@ int evidence_conclude(struct evidence *e, const struct condition *c,
 	if ((e->facts & FOUND_MEMBER) == 0)
 		return c->is_key ? 0
 				 : names_check(s, c->name,
-					       use_of(c) == USE_EXISTS);
+					       slice_eq(slice_strip(c->written,
+								    " \t"),
+							c->name.text));
 	rule = rule_find(use_of(c), e->facts);
 	return rule->treatment == TREAT_AS_MISTAKE ? refuse(c, rule) : 0;
 }

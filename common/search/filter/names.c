@@ -25,7 +25,6 @@ struct formula {
 	size_t n;
 	uint32_t found; /* bit i: operand i is a member */
 	bool needs_all; /* a dash is also usual within a name */
-	bool is_phrase;
 };
 
 struct nearest_name {
@@ -86,14 +85,10 @@ static bool has_any(struct slice text, const char *set)
 	return false;
 }
 
-static struct formula formula_of(struct slice name, bool is_alone)
+static struct formula formula_of(struct slice name)
 {
-	const bool has_operator = has_any(name, "(*+/");
-	const bool is_phrase =
-		!has_operator && is_alone && has_any(name, " \t");
-	const char *separators = is_phrase ? " \t" : "()*+/-";
-	struct formula f = {.needs_all = !has_operator && !is_phrase,
-			    .is_phrase = is_phrase};
+	static const char separators[] = "()*+/-";
+	struct formula f = {.needs_all = !has_any(name, "(*+/")};
 	struct decimal unused;
 
 	for (size_t from = 0, to = 0;
@@ -186,18 +181,12 @@ static int read_scanned(void *arg)
 	return read_hit(n, n->scope->scan->hit);
 }
 
-static int refuse_formula(const char *name, const struct formula *f)
+static int refuse_question(const char *name, const char *why)
 {
-	return err_set(
-		KV_EDATA,
-		"no value has the member '%s', and %s. If it is a name, "
-		"put it in double quotes",
-		name,
-		f->is_phrase ? "a condition is PATH, !PATH, or PATH and a "
-			       "value with =, !=, ~, !~, <, <=, > or >= "
-			       "between them"
-			     : "there are no functions or arithmetic: compare "
-			       "a member itself, or print it with --columns");
+	return err_set(KV_EDATA,
+		       "no value has the member '%s', and %s. If it is a name, "
+		       "put it in double quotes",
+		       name, why);
 }
 
 static int refuse(const struct scope *s, struct where_word name, size_t within,
@@ -206,7 +195,7 @@ static int refuse(const struct scope *s, struct where_word name, size_t within,
 	struct nearest_name n = {.scope = s,
 				 .wanted = name.text,
 				 .distance = FAR,
-				 .formula = formula_of(name.text, is_alone)};
+				 .formula = formula_of(name.text)};
 	const char *under =
 		s->query->prefix.len != 0 ? " under the prefix" : "";
 	char shown[2][KEY_TEXT_MAX];
@@ -216,7 +205,16 @@ static int refuse(const struct scope *s, struct where_word name, size_t within,
 
 	key_text(name.text, shown[0]);
 	if (r >= 0 && n.distance > TYPO && is_formula(&n.formula))
-		r = refuse_formula(shown[0], &n.formula);
+		r = refuse_question(
+			shown[0],
+			"there are no functions or arithmetic: compare a "
+			"member itself, or print it with --columns");
+	else if (r >= 0 && n.distance > TYPO && is_alone &&
+		 has_any(name.text, " \t"))
+		r = refuse_question(
+			shown[0],
+			"a condition is PATH, !PATH, or PATH and a value with "
+			"=, !=, ~, !~, <, <=, > or >= between them");
 	else if (r < 0 || n.distance > within)
 		r = MIN(r, 0);
 	else if (n.distance != FAR)

@@ -10,8 +10,9 @@
 #include "search/filter/member.h"
 
 /* For a member that no value has: KV_EDATA if it looks like a typo of another,
- * or like a formula over others. With `is_alone`, no operator follows the name,
- * so it may also be a phrase about them. A quoted name is never refused. */
+ * or like a formula over others. With `is_alone`, the name is a whole
+ * condition, so several words are a phrase like "a is null". A quoted name is
+ * never refused. */
 [[nodiscard]] int names_check(const struct scope *s, struct where_word name,
 			      bool is_alone);
 /* KV_EDATA unless it is quoted, with a similar name if there is one. */

@@ -247,7 +247,8 @@ static int cut(struct ordering *o)
 	return scope_check(o->scope);
 }
 
-/* In o->room, which has to be checked for failure. */
+/* Leaves the key with its spelling in o->room, which has to be checked for
+ * failure. */
 static struct slice key_of(struct ordering *o, size_t k, struct slice json)
 {
 	const enum treatment order = o->orders[k];
@@ -279,7 +280,8 @@ static int read_best(struct ordering *o, uint64_t hit, size_t k,
 		if (buf_failed(&o->room))
 			return no_memory();
 		if (o->counts_types)
-			mixture_add(&o->mixtures[k], key, json, hit);
+			mixture_add(&o->mixtures[k], buf_slice(&o->room), json,
+				    hit);
 		if (*key.data == SCALAR_BLANK ||
 		    compare_values(by->descending, key,
 				   buf_slice(&best->key)) >= 0)
@@ -497,7 +499,8 @@ static bool is_after_worst(void *arg, struct slice json)
 	struct ordering *o = arg;
 	struct slice key = key_of(o, 0, json);
 
-	return !buf_failed(&o->room) && mixture_knows(o->mixtures, key, json) &&
+	return !buf_failed(&o->room) &&
+	       mixture_knows(o->mixtures, buf_slice(&o->room), json) &&
 	       compare_values(o->first.descending, key,
 			      value_of(o, &o->worst)) > 0;
 }

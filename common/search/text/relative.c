@@ -4,6 +4,7 @@
 #include "search/text/relative.h"
 
 #include "base/clock.h"
+#include "base/err.h"
 #include "base/parse.h"
 
 #include <inttypes.h>
@@ -162,16 +163,22 @@ static bool look_up(struct slice calendar, struct slice text,
 	return false;
 }
 
-bool relative_read(struct slice calendar, struct slice text,
-		   struct relative_time *out)
+int relative_read(struct slice calendar, struct slice text,
+		  struct relative_time *out)
 {
 	struct buf own = {};
-	bool is_found = look_up(calendar, text, out);
+	int r;
 
-	if (!is_found) {
-		relative_add(&own, text);
-		is_found = look_up(buf_slice(&own), text, out);
-	}
+	relative_add(&own, text);
+	if (own.len == 0 || buf_failed(&own))
+		r = buf_failed(&own) ? err_no_memory("a time") : 0;
+	else if (look_up(calendar.len != 0 ? calendar : buf_slice(&own), text,
+			 out))
+		r = 1;
+	else
+		r = err_set(KV_EDATA,
+			    "the calendar has no valid entry for '%.*s'",
+			    (int)text.len, text.data);
 	buf_release(&own);
-	return is_found;
+	return r;
 }

@@ -20,9 +20,9 @@ struct relative_time {
 	int64_t from, to;      /* of a day: the seconds between its midnights */
 };
 
-/* Where the calendar lacks the text, this process's own applies. False: the
- * text is no such time. */
-bool relative_read(struct slice calendar, struct slice text,
-		   struct relative_time *out);
+/* Without a calendar, this process's own applies. Returns 1, 0 if the text is
+ * no such time, or KV_EDATA if the calendar lacks it. */
+[[nodiscard]] int relative_read(struct slice calendar, struct slice text,
+				struct relative_time *out);
 
 #endif

@@ -78,8 +78,7 @@ static const struct value_rule rules[] = {
 
 /* The condition means something that kv cannot evaluate. */
 {USE_RANGE, ASKS_WORD | SHOWS_NUMBER, 0, SHOWS_WORD, TREAT_AS_MISTAKE,
- "the member has numbers, and the value is a word; write a number, or quote the "
- "value to compare text"},
+ "the member has numbers, and the value is a word; write a number"},
 {EQUALITY, ASKS_WORD | FOUND_NEIGHBOUR, TYPED, FOUND_FIRST | FOUND_LONE_WORD,
  TREAT_AS_MISTAKE,
  "a condition cannot compare two members; print both with --columns, or quote "

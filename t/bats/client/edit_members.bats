@@ -26,6 +26,28 @@ edits() {
 }
 
 # bats test_tags=quick
+@test "a numeral that replaces text stays text" {
+	edits '{"c":"9f2a1b0","e":"","n":1,"z":null}' '{"c":"4817e31","e":2,"n":2,"z":2}' \
+		--set c=4817e31 --set e=2 --set n=2 --set z=2
+	edits '{"a":"x","b":"x"}' '{"a":true,"b":[1]}' --set a=true --set 'b=[1]'
+}
+
+# bats test_tags=quick
+@test "a name in another case than the records have is refused, unless quoted" {
+	kv-set k '{"Status":"open","a":{"Ü":1}}'
+	for option in --set=status=paid --unset=status --set=a.ü=2; do
+		run -65 kv-edit "$option" k
+		assert_output --partial 'did you mean'
+	done
+	assert_equal "$(kv-get k)" '{"Status":"open","a":{"Ü":1}}'
+	edits '{"Status":1}' '{"Status":1,"status":2}' --set '"status"=2'
+	kv-set k '{"Status":1}'
+	kv-set l '{"status":1}'
+	kv-edit --set status=2 -p ''
+	assert_equal "$(kv-get k)" '{"Status":1,"status":2}'
+}
+
+# bats test_tags=quick
 @test "all other bytes stay" {
 	edits '{"id":12345678901234567890123,"a":1e2,"s":"\u00e9"}' \
 		'{"id":12345678901234567890123,"a":2,"s":"\u00e9"}' --set a=2

@@ -392,3 +392,45 @@ keeps() {
 	tr '\t' , <a.tsv | kv-set --bulk --format csv -p csv:
 	assert_equal "$(kv-get host) $(kv-get csv:host)" 'localhost localhost'
 }
+
+@test "thousands beside a plain number, and a descending pair, are numbers" {
+	reads '58,209|650' '58209|650'
+	keeps '1,659|1,799|2'
+	keeps '305,101|306'
+	reads '7,4|1,2' '7.4|1.2'
+	keeps '1,2|3,4'
+}
+
+@test "an amount with another whole part does not make versions amounts" {
+	keeps '8.9|8.10|22.04'
+	reads '8.9|8.10|8.05' '8.9|8.10|8.05'
+}
+
+@test "a row of words above two columns of categories is their header" {
+	{
+		echo colour,size
+		printf '%s\n' {red,blue},{small,large}{,}
+	} >in.csv
+	kv-set --bulk --format csv --key @row in.csv
+	assert_equal "$(kv-search --count-by colour | xargs)" 'blue 4 red 4'
+	run -65 kv-set --bulk --format csv --key @row < <(sed 1d in.csv)
+}
+
+@test "a formula within a cell gets an apostrophe, and an exponent gets none" {
+	kv-set k '{"a":"x;=1+1","b":"x\n@SUM(A1)","c":"-1.5e-05","d":"x;y"}'
+	run -0 kv-search -w a --columns a,b,c,d --csv
+	assert_output --partial "x;'=1+1"
+	assert_output --partial $'x\n'"'@SUM(A1)"
+	assert_output --partial ',-1.5e-05,'
+	assert_output --partial 'x;y'
+	run -0 kv-search -w a --columns a,b --csv --exact
+	refute_output --partial "'"
+}
+
+@test "the format object loads null as a .json file does" {
+	echo '{"a":null,"b":1}' >in.json
+	kv-set --bulk -p file: in.json
+	kv-set --bulk -p object: --format object <in.json
+	assert_equal "$(kv-get -p object: | cut -d: -f2-)" "$(kv-get -p file: | cut -d: -f2-)"
+	assert_equal "$(kv-get object:a)" null
+}

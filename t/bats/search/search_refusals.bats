@@ -107,9 +107,9 @@ texts() {
 	prints 12 -w 'mixed!=1,200.00' --sum mixed
 	prints 'o:3' -w 'mixed>5' -w 'total>10'
 	prints 'o:2 o:3' -w 'mixed>5' --or total=9.5
-	refuses 'plain number' -w 'total<1,000'
-	refuses 'import converts' -w 'total=$80'
-	refuses 'plain number' -w 'total=$81'
+	refuses 'write 1000 or 1.0' -w 'total<1,000'
+	prints o:3 -w 'total=$80'
+	prints '' -w 'total=$81'
 }
 
 @test "months, days and years are periods, and zones count" {
@@ -125,7 +125,7 @@ texts() {
 	prints '' -w 'x="2026-03"'
 	texts 2026-03-01 unknown 2026-01-01
 	refuses '"unknown"' -w 'x>=2026-02'
-	refuses '"unknown"' --sort x
+	prints 'o:3 o:1 o:2' --sort x
 	texts 01/03/2026 02/03/2026
 	refuses 01/03/2026 -w x=2026-03
 	texts '2026-03-31 22:00:00 -0400' 2026-04-01T01:00+02:00
@@ -146,7 +146,7 @@ texts() {
 }
 
 @test "text with digits is ordered only if its order is certain, or as text(PATH)" {
-	for pair in '4 kilograms|12 kilograms' 'USD 5|USD 20' '€7M|€56.7M' '8:30|10:15' 'Jan-26|Feb-26' '31/01/2026|01/02/2026' \
+	for pair in '4 kilograms|12 grams' 'USD 5|EUR 20' '€7M|€56.7M' '8:30|10:15:00' 'Jan-26|Feb-26' '31/01/2026|01/02/2026' \
 		'12:10 AM|09:05 AM'; do
 		texts "${pair%|*}" "${pair#*|}"
 		refuses "text(x)" --sort x
@@ -218,7 +218,7 @@ check_notations() {
 	prints 'o:2 o:3 o:1' --sort x
 	prints o:1 -w 'x>3.5'
 	texts 3.9 3.10 12.00
-	prints 'o:2 o:1 o:3' --sort x
+	refuses 'like versions' --sort x
 	prints 'o:1 o:3' -w 'x>3.500'
 	texts 3.9 3.10 3.1 3.05 3.5
 	prints 'o:1 o:5' -w 'x>=3.5'
@@ -260,19 +260,18 @@ check_notations() {
 	refuses 'empty cells' -c -w 'y=""'
 	kv-set --bulk --format csv -p o: --replace o: <<<$'x,land\n1,NA\nN/A,US\n3,US\n4,FR'
 	kv-set o:5 '{"x":"unknown"}'
-	for placeholder in N/A '"N/A"' - NULL '"null"' ''; do
+	for placeholder in N/A '"N/A"' - NULL null '"null"' ''; do
 		refuses placeholders -c -w "x=$placeholder"
 	done
 	prints 1 -c -w '!x'
 	prints 4 -c -w 'x!=N/A'
-	prints 0 -c -w x=null
 	prints 0 -c -w 'x~N/A'
 	prints 1 -c -w land=NA
 	prints 0 -c -w land=N/A
 	kv-set o:6 '{"x":"N/A"}'
-	prints o:6 -w x=N/A
-	prints 0 -c -w x=-
-	prints 0 -c -w land=US -w x=N/A
+	refuses placeholders -w x=N/A
+	refuses placeholders -c -w land=US -w x=N/A
+	prints o:6 -w 'x~N/A'
 
 	kv-set --bulk --format csv -p o: --replace o: <<-'END'
 		due,price,cost,size
@@ -283,10 +282,13 @@ check_notations() {
 		01/17/2026,$20,3.75,M
 		02/30/2026,$5-$10,3.75,M
 	END
-	for condition in due{=,!=}{01/15/2026,'"01/15/2026"'} price{=,!=}{'$5','"$5"'}; do
-		refuses 'import converts' -c -w "$condition"
+	for condition in due{=,!=}'"01/15/2026"' price{=,!=}'"$5"' 'cost="1.50"'; do
+		refuses 'leave out the quotes' -c -w "$condition"
 	done
-	refuses 'import converts' -c -w 'cost="1.50"'
+	prints 2 -c -w due=01/15/2026
+	prints 4 -c -w due!=01/15/2026
+	prints 1 -c -w 'price=$5'
+	prints 5 -c -w 'price!=$5'
 	prints 2 -c -w cost=1.50
 	prints 1 -c -w 'cost="2.25"'
 	prints 0 -c -w 'cost="1.60"'
@@ -299,27 +301,27 @@ check_notations() {
 		prints 1 -c -w size=S --or "size=$value"
 	done
 	kv-set o:8 '{"due":"01/15/2026","cost":""}'
-	refuses 'import converts' -c -w due=01/15/2026
-	refuses 'import converts' -c -w due!=01/15/2026
-	refuses placeholders -c -w cost=N/A
-	kv-set o:9 '{"cost":"7"}'
+	prints 3 -c -w due=01/15/2026
+	prints 4 -c -w due!=01/15/2026
 	prints 0 -c -w cost=N/A
+	kv-set o:9 '{}'
+	refuses placeholders -c -w cost=N/A
 	for text in 5EUR 'kr 5,00' '$5.00'; do
-		refuses 'import converts' -c -w "price=$text"
+		prints 1 -c -w "price=$text"
 	done
-	refuses 'import converts' -c -w 'due=Thu, 15 Jan 2026'
-	refuses 'import converts' -c -w due=16.01.2026
+	prints 2 -c -w 'due=Thu, 15 Jan 2026' -w size
+	prints 1 -c -w due=16.01.2026
 	prints 0 -c -w 'price=$6'
 	prints 0 -c -w 'price="005"'
 	prints 0 -c -w due=01/18/2026
 	prints 1 -c -w due=02/30/2026
-	prints 0 -c -w size=42%
-	prints 6 -c -w size!=42%
+	prints 1 -c -w size=42%
+	prints 5 -c -w size!=42%
 
 	printf '%s\n' 'x;y' '84.500;a' '3.645.000;b' '125;c' '1.200;d' '1,2;e' |
 		kv-set --bulk --format csv -p o: --replace o:
-	refuses thousands -c -w x=84.500
-	refuses thousands -c -w x!=84.500
+	refuses 'write 84.5 or 84500' -c -w x=84.500
+	refuses 'write 84.5 or 84500' -c -w x!=84.500
 	prints 1 -c -w x=84500
 	prints 0 -c -w x=84.5000
 	prints 0 -c -w x=0.125

@@ -53,7 +53,7 @@ check_answers() {
 {"op":"search_full_text","where":[7]}
 END
 	assert_line -n 0 '{"ok":true,"total":1,"results":[{"key":"order:{x}2","score":0}]}'
-	assert_line -n 2 '{"ok":true,"total":1,"results":[{"value":null,"count":1}]}'
+	assert_line -n 2 '{"ok":true,"total":1,"results":[{"value":"","count":1}]}'
 	assert_line -n 3 --partial 'where[0]: a condition must be a string'
 	run -0 redis-cli -p "$port" kv.search '*' where city=York sortby total
 	assert_output $'order:{x}3\norder:{x}1'

@@ -110,7 +110,7 @@ def ask(rng, db, prefix):
     compare(db, f"SELECT {total} {source}", [*args, "--sum", "total"])
     by = rng.choice(COLUMNS[1:4])
     compare(db, f"SELECT {by}, count(*) AS count, {total} {source} "
-            f"AND {by} NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1",
+            f"GROUP BY 1 ORDER BY {by} IS NULL, 2 DESC, 1",
             [*args, "--count-by", by, "--sum", "total"],
             sorted if by == "code" else list)
 

@@ -411,7 +411,7 @@ static void values_of_every_shape_are_filtered_as_by_the_index(void)
 	static const char *const conditions[] = {
 		"city=town7", "city!=town7",	"n=100", "n>190",
 		"n<0",	      "old.city=town7", "!city", "old",
-		"n=3.25",     "city>town8"};
+		"n=3.2",      "city>town8"};
 
 	open_stores();
 	put_bulk();
@@ -436,15 +436,17 @@ static void a_late_value_that_no_filter_selects_still_causes_its_refusal(void)
 	put_bulk();
 	put_both("code", slice_str("{\"city\":\"town1\",\"n\":\"0999\"}"));
 	CHECK_INT(compare_filter("city=town7", "n=999", false), KV_EDATA);
-	put_both("version", slice_str("{\"city\":\"town1\",\"n\":\"3.250\"}"));
-	CHECK_INT(compare_filter("city=town7", "n=3.25", false), 0);
-	put_both("other", slice_str("{\"city\":\"town1\",\"n\":\"3.25\"}"));
-	CHECK_INT(compare_filter("city=town7", "n=3.25", false), KV_EDATA);
+	put_both("version", slice_str("{\"city\":\"town1\",\"n\":\"3.20\"}"));
+	CHECK_INT(compare_filter("city=town7", "n=3.2", false), 0);
+	put_both("other", slice_str("{\"city\":\"town1\",\"n\":\"3.2\"}"));
+	CHECK_INT(compare_filter("city=town7", "n=3.2", false), KV_EDATA);
 	put_both("word", slice_str("{\"city\":\"town1\",\"n\":\"twelve\"}"));
 	CHECK_INT(compare_filter("n>190", NULL, false), KV_EDATA);
 	CHECK_INT(compare_filter("n>190", "city=town7", false), 0);
 	CHECK_INT(compare_sums("city", UINT64_MAX), KV_EDATA);
 	put_both("code", slice_str("{}"));
+	CHECK_INT(compare_sort("n"), 0);
+	put_both("code", slice_str("{\"n\":\"4 kg\"}"));
 	CHECK_INT(compare_sort("n"), KV_EDATA);
 	end();
 }

@@ -215,8 +215,8 @@ static void add_sum(struct both *b, const char *by, struct buf *text)
 	}
 	b->query.count_by = slice_str(by);
 	buf_printf(text,
-		   "e.value g FROM t, json_each(doc, '$.%s') e %s) "
-		   "GROUP BY g ORDER BY count(*) DESC, g",
+		   "e.value g FROM t LEFT JOIN json_each(doc, '$.%s') e %s) "
+		   "GROUP BY g ORDER BY g IS NULL, count(*) DESC, g",
 		   by, b->from.data);
 }
 
@@ -252,9 +252,9 @@ static void ask_sqlite(struct both *b, struct buf *rows)
 		buf_printf(
 			&text,
 			"SELECT iif(e.type = 'text', e.value, '') || ' ' || "
-			"count(DISTINCT k) FROM t, json_each(doc, '$.%s') e %s "
-			"GROUP BY e.value ORDER BY count(DISTINCT k) DESC, "
-			"e.value",
+			"count(DISTINCT k) FROM t LEFT JOIN "
+			"json_each(doc, '$.%s') e %s GROUP BY e.value ORDER BY "
+			"e.value IS NULL, count(DISTINCT k) DESC, e.value",
 			path, b->from.data);
 	} else if (below(2) && b->query.nwhere != 0 && b->query.text.len == 0) {
 		buf_printf(&text, "SELECT k FROM t %s ORDER BY k",

@@ -84,7 +84,7 @@ static void types_and_missing_members(void)
 		{"a=xa", ""},
 		{"a=0100", "error"},
 		{"a=/?q=1", ""},
-		{"a!=100", "array empty0 null true zero"},
+		{"a!=100", "array empty0 empty1 null true zero"},
 		{"a", "array e empty0 list null object text true zero"},
 		{"!a", "empty1 other plain"},
 		{"a.b=1", "object"},
@@ -125,16 +125,17 @@ static void types_and_missing_members(void)
 static void mistakes_are_refused(void)
 {
 	static const char *const wrong[] = {
-		"",	     "=1",     "!",	"!a=1",	       "a!1",
-		"a=>1",	     "a<>1",   "a=~x",	"a~",	       "a>",
-		"a is null", ".a=1",   "$.a=1", "a[0]=1",      "a=\"x",
-		"a=\"x\\\"", "a='x'y", "1<a<9", "a=1 AND b>2", "a,b",
-		"+a"};
+		"",	  "=1",	   "!",		  "!a=1",  "a!1",
+		"a=>1",	  "a<>1",  "a=~x",	  "a~",	   "a>",
+		".a=1",	  "$.a=1", "a[0]=1",	  "a=\"x", "a=\"x\\\"",
+		"a='x'y", "1<a<9", "a=1 AND b>2", "a,b",   "+a"};
 
 	begin();
 	for (size_t i = 0; i < countof(wrong); i++)
 		CHECK(strstr(where(wrong[i], NULL), "invalid condition") !=
 		      NULL);
+	set("k", "{\"b\":1}");
+	CHECK(strstr(where("a is null", NULL), "a condition is PATH") != NULL);
 	end();
 }
 
@@ -205,12 +206,12 @@ static void a_repeated_filter_indexes_only_its_member(void)
 	for (int i = 0; i < 2; i++) {
 		CHECK_STR(where("n=70", NULL), "");
 		search_stats(engine, &stats);
-		CHECK_INT(stats.words, 11 * i);
+		CHECK_INT(stats.words, 13 * i);
 	}
 	for (int i = 0; i < 2; i++)
 		CHECK_STR(where("w=x7", "n=7"), "7");
 	search_stats(engine, &stats);
-	CHECK_INT(stats.words, 11 + 2001);
+	CHECK_INT(stats.words, 13 + 2002);
 	CHECK_STR(find("x7"), "7");
 	CHECK_STR(where("w=x7", NULL), "7");
 	end();
@@ -278,7 +279,7 @@ static void quotes_belong_to_a_name_that_has_them(void)
 	set("plain", "{\"a\":{\"b.c\":1}}");
 	set("quotes", "{\"a\":{\"'b.c'\":2}}");
 	CHECK_STR(where("a.'b.c'", NULL), "quotes");
-	CHECK_STR(found_by(&q), "2");
+	CHECK_STR(found_by(&q), "2 "); /* the other value has no such member */
 	q.prefix = slice_str("p");
 	CHECK_STR(found_by(&q), "1");
 	CHECK_STR(found_by(&words), "quotes");
