@@ -97,9 +97,11 @@ static enum totals_verdict judge_row(const struct totals *t,
 	}
 	if (sums == 0 || (sums < numbers && large == 0))
 		return TOTALS_NO;
+	if (has_cell(row, cell_is_total) && t->all_are_labelled)
+		return TOTALS_NO; /* the label is a category */
 	if (has_cell(row, cell_is_total))
-		return is_proven || 2 * sums >= numbers ? TOTALS_YES
-							: TOTALS_PERHAPS;
+		return is_proven || sums == numbers ? TOTALS_YES
+						    : TOTALS_PERHAPS;
 	if (!has_cell(row, cell_names_total))
 		return TOTALS_NO;
 	if (sums == numbers)
@@ -131,6 +133,8 @@ enum totals_verdict totals_add(struct totals *t,
 			sum->first = sum->last;
 	}
 	t->previous_first = hash_first(row);
+	t->all_are_labelled = (t->rows == 0 || t->all_are_labelled) &&
+			      has_cell(row, cell_is_total);
 	t->rows++;
 	t->group_rows++;
 	return verdict;

@@ -20,6 +20,7 @@ struct totals {
 	} *sums;
 	uint64_t rows, group_rows; /* that were added */
 	uint64_t previous_first;   /* a hash of the last row's first cell */
+	bool all_are_labelled;	   /* each row has a cell like "Total" */
 	bool has_groups;
 };
 

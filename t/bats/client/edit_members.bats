@@ -43,7 +43,7 @@ edits() {
 	edits '{"Status":1}' '{"Status":1,"status":2}' --set '"status"=2'
 	kv-set k '{"Status":1}'
 	kv-set l '{"status":1}'
-	kv-edit --set status=2 -p ''
+	printf 'k\nl\n' | kv-edit --set status=2 --keys-from -
 	assert_equal "$(kv-get k)" '{"Status":1,"status":2}'
 }
 

@@ -432,5 +432,14 @@ keeps() {
 	kv-set --bulk -p file: in.json
 	kv-set --bulk -p object: --format object <in.json
 	assert_equal "$(kv-get -p object: | cut -d: -f2-)" "$(kv-get -p file: | cut -d: -f2-)"
-	assert_equal "$(kv-get object:a)" null
+	run -0 kv-get object:a
+	assert_output ''
+}
+
+@test "a constant year does not make a row with the category Total a sum" {
+	printf '%s\n' job,sex,n,year farm,TOTAL,961,2020 shop,TOTAL,58,2020 mine,TOTAL,13,2020 >in.csv
+	kv-set --bulk in.csv
+	assert_equal "$(kv-search --sum n)" 1032
+	printf '%s\n' job,sex,n,year farm,Men,5,2020 farm,TOTAL,961,2020 >in.csv
+	run -65 kv-set --bulk -p other: in.csv
 }

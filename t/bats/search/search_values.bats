@@ -115,7 +115,7 @@ check_mistakes() {
 	refuses 'no functions' -w 'total-paid>0'
 	refuses 'a condition is PATH' -w 'note is null'
 	refuses --or -w 'city~York|Bath'
-	prints '1 2' 'York | Bath'
+	prints 2 -c 'York | Bath'
 	prints '' '"York | Bath"'
 	prints 2 -w '@key=o:2'
 	prints 1 -w '@key~*1'
@@ -200,14 +200,14 @@ check_calendar() {
 }
 
 @test "--type converts the members of JSON records, as a refusal advises" {
-	lines=$'{"id":1,"x":"1.200,50","d":"01/02/2026"}\n{"id":2,"x":"7,00","d":null}'
-	kv-set --bulk --json --key id -p o: <<<"$lines"
+	input=$'{"id":1,"x":"1.200,50","d":"01/02/2026"}\n{"id":2,"x":"7,00","d":null}'
+	kv-set --bulk --json --key id -p o: <<<"$input"
 	refuses --type --sum x
-	kv-set --bulk --json --key id -p o: --replace o: --type x=number --type d=dmy <<<"$lines"
+	kv-set --bulk --json --key id -p o: --replace o: --type x=number --type d=dmy <<<"$input"
 	prints 1207.5 --sum x
 	prints 1 -w d=2026-02-01
 	kv-set --bulk --json --key id -p o: --type x=text <<<'{"id":3,"x":1.10}'
 	assert_equal "$(kv-get o:3)" '{"id":3,"x":"1.10"}'
-	run ! kv-set --bulk --json --key id -p o: --type y=number <<<"$lines"
+	run ! kv-set --bulk --json --key id -p o: --type y=number <<<"$input"
 	assert_output --partial "'y'"
 }
