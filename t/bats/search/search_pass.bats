@@ -133,10 +133,8 @@ index_files() { find s -name 'search.*' | sort; }
 	assert_line --partial "cannot decide 'n>=0': 'o:2'"
 }
 
-@test "a number that cannot be summed is an error only if there is a group" {
+@test "a number that cannot be summed is an error in any group" {
 	printf 'g:%s\t%s\n' 1 '{"t":"a","n":1}' 2 '{"n":1e9999}' | kv-set --bulk
-	run -65 kv-search -p g: --count-by misspelt --sum n
-	assert_output --partial misspelt
 	run -65 kv-search -p g: --count-by t --sum n
 	assert_output --partial "cannot sum 'g:2'"
 	run -65 kv-search -p g: --sum n

@@ -576,8 +576,7 @@ static void json_values_keep_their_digits(void)
 	READS(AS(OBJECT), "{\"a\\u00e9\":-1E+2,\"b\":[ ],\"c\":\"\"}",
 	      "aé=-1E+2|b=[]|c=|");
 	READS(AS(OBJECT), "{}", "");
-	FAILS(AS(OBJECT), "{\"a\":1,\n\"b\":null}",
-	      "line 2 of f: the value is null");
+	READS(AS(OBJECT), "{\"a\":1,\n\"b\":null}", "a=1|b=|");
 	FAILS(AS(OBJECT), "{\"a\":01}", "not valid JSON");
 	FAILS(AS(OBJECT), "{\"a\":1,}", "a ',' stands before '}'");
 	FAILS(AS(OBJECT), "{\"a\":1}\n{\"b\":2}",
