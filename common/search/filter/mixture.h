@@ -38,10 +38,15 @@ void mixture_add(struct value_mixture *m, struct slice key, struct slice json,
 		 uint64_t hit);
 void mixture_join(struct value_mixture *m, const struct value_mixture *later);
 
-/* Whether that value would leave `is_mixed` as it is. */
+/* Whether that value would leave `is_mixed` false. The other traits of a time
+ * or a JSON number matter only beside values of another kind. */
 static inline bool mixture_knows(const struct value_mixture *m,
 				 struct slice key, struct slice json)
 {
+	const fact_set kind = traits_kind(key);
+
+	if (*json.data != '"' || kind == SHOWS_TIME)
+		return (m->profile.traits & kind) != 0;
 	return value_profile_knows(&m->profile, traits_of(key, json));
 }
 
