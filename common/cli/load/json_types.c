@@ -31,9 +31,11 @@ int json_types_new(struct json_types **out,
 {
 	struct json_types *t =
 		calloc(1, sizeof(*t) + (arguments->n * sizeof(*t->members)));
-	int r = t != nullptr ? 0 : err_no_memory("the types");
+	int r = 0;
 
 	*out = t;
+	if (t == nullptr)
+		return err_no_memory("the types");
 	for (; r == 0 && t->n < arguments->n; t->n++) {
 		struct typed_member *m = &t->members[t->n];
 
