@@ -425,6 +425,10 @@ keeps() {
 	assert_output --partial 'x;y'
 	run -0 kv-search -w a --columns a,b --csv --exact
 	refute_output --partial "'"
+	# A spreadsheet reads the doubled quote as an empty string.
+	kv-set k '{"a":"x;\"=1+1"}'
+	run -0 kv-search -w a --columns a --csv
+	assert_output --partial "x;'\"\"=1+1"
 }
 
 @test "the format object loads null as a .json file does" {

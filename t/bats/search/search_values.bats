@@ -88,6 +88,11 @@ check_orders() {
 	refuses 'text(x)' --sort x
 	sheet x 1:05:00 59:30
 	refuses 'text(x)' --sort x
+	# The hour 12 comes before 9, and a sign reverses the order.
+	for pair in '12 AM|9 AM' '12 pm|9 pm' '-12 C|-9 C'; do
+		sheet x "${pair%|*}" "${pair#*|}"
+		refuses 'text(x)' --sort x
+	done
 }
 
 check_blanks() {
@@ -197,6 +202,16 @@ check_calendar() {
 	# shellcheck disable=SC2154 # the helper sets it
 	run -0 nc -N 127.0.0.1 "$port" <<<'{"op":"search_full_text","where":["d=today"],"calendar":"x"}'
 	assert_output --partial 'no valid entry'
+}
+
+@test "weeks, months and years go back as often as they are counted" {
+	for days in 10 40 100 400 800; do
+		printf 'o:%s\t{"d":"%s"}\n' $days "$(date -d "$days days ago" +%F)"
+	done | kv-set --bulk
+	prints 10 -w 'd>2 weeks ago'
+	prints '10 40' -w 'd>2 months ago'
+	prints '400 800' -w 'd<1 year ago'
+	prints 800 -w 'd<2 years ago'
 }
 
 @test "--type converts the members of JSON records, as a refusal advises" {
