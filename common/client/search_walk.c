@@ -89,7 +89,10 @@ static int take_item(void *arg, const struct item *item)
 		return STOP;
 	if (w->fn != NULL)
 		return 0;
-	w->is_safe = w->preview == NULL && row_filter_is_settled(w->filter);
+	/* A server judges the conditions before it finds its reply too large.
+	 */
+	w->is_safe = w->preview == NULL &&
+		     (w->is_only_way || row_filter_is_settled(w->filter));
 	return w->is_safe || w->reads == PROBED_MAX ? STOP : 0;
 }
 

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "search/query/log_scan.h"
 #include "search/text/cell.h"
+#include "search/text/figure.h"
 #include "search/text/pattern.h"
 
 #include <sys/param.h>
@@ -18,13 +19,15 @@ constexpr int64_t DAY = 86400;
 static int is_relative(const struct condition *c, const struct scope *s,
 		       const struct where *w, struct relative_time *time)
 {
-	const int r = w->op < WHERE_EQ || where_is_pattern(w->op) ||
-				      w->operand.quote != 0
+	const bool is_quoted = w->operand.quote != 0;
+	const int r = w->op < WHERE_EQ || where_is_pattern(w->op)
 			      ? 0
-			      : relative_read(s->query->calendar,
+			      : relative_read(is_quoted ? slice_str("")
+							: s->query->calendar,
 					      w->operand.text, time);
 
-	if (r <= 0 || w->op < WHERE_LT || c->is_key || s->view == nullptr)
+	if (r <= 0 || is_quoted || w->op < WHERE_LT || c->is_key ||
+	    s->view == nullptr)
 		return r;
 	return member_has_types(s, c->path, SCALAR_NEGATIVE, SCALAR_FIGURE);
 }
@@ -129,7 +132,18 @@ static bool is_text_certain(const struct operand *o, struct slice key,
 			 may_be_same_number(o, text));
 	return o->text.len == 0 || notation_is_aligned(text, o->text) ||
 	       (is_string &&
-		(o->is_quoted || (o->is_word && *key.data != SCALAR_TIME)));
+		(*key.data == SCALAR_TIME ? o->is_quoted && !o->is_quoted_time
+					  : o->is_quoted || o->is_word));
+}
+
+/* Times of day, and whole numbers with one unit, are in the order of a sort. */
+static bool compare_figures(struct slice text, struct slice bound, int *order)
+{
+	const struct figure a = figure_read(text), b = figure_read(bound);
+
+	*order = a.first != b.first ? (a.first > b.first) - (a.first < b.first)
+				    : (a.rest > b.rest) - (a.rest < b.rest);
+	return a.kind > FIGURE_BAND && a.kind == b.kind && a.unit == b.unit;
 }
 
 static enum truth decide(const struct operand *o, struct slice key,
@@ -138,6 +152,7 @@ static enum truth decide(const struct operand *o, struct slice key,
 	const bool is_string = *json.data == '"';
 	struct slice text = scalar_spelling(key);
 	struct time_span t;
+	int order;
 
 	if (*key.data == SCALAR_TIME && o->is_time && notation_time(text, &t))
 		return truth_of(o, operand_compare_time(o->times, t));
@@ -153,6 +168,9 @@ static enum truth decide(const struct operand *o, struct slice key,
 		return truth_of(o, compare_clocks(text, o->text));
 	if (o->op < WHERE_LT && is_finer_clock(o->text, text))
 		return truth_of(o, compare_clocks(o->text, text));
+	if (o->op >= WHERE_LT && !o->is_quoted && *key.data == SCALAR_FIGURE &&
+	    o->type == SCALAR_FIGURE && compare_figures(text, o->text, &order))
+		return truth_of(o, order);
 	return is_text_certain(o, key, text, is_string)
 		       ? truth_of(o, slice_cmp(text, o->text))
 		       : TRUTH_UNKNOWN;
@@ -259,12 +277,16 @@ enum truth condition_test(const struct condition *c, const struct scope *s,
 
 static const char *advise(const struct operand *o, struct slice culprit)
 {
-	if (*culprit.data == '"' && !o->is_word)
-		return MEMBER_REMEDY ", or quote the value to compare text";
-	if (*culprit.data == '"')
-		return "write a plain number, a date or a time like '30 days "
-		       "ago', or quote the value to compare text";
-	return "write a plain number, without quotes";
+	if (*culprit.data != '"')
+		return o->is_quoted ? "write a plain number, without quotes"
+				    : "write a number; a condition cannot name "
+				      "a second member";
+	if (o->is_quoted)
+		return "leave out the quotes";
+	return o->is_time || o->number.len != 0
+		       ? MEMBER_REMEDY ", or quote the value to compare text"
+		       : "write a plain number, a date or a time like due<30 "
+			 "days ago, or quote the value to compare text";
 }
 
 int condition_refuse(const struct condition *c, struct slice key,

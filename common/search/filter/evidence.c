@@ -4,6 +4,7 @@
 #include "search/filter/evidence.h"
 
 #include "search/filter/names.h"
+#include "search/query/log_scan.h"
 
 #include <sys/param.h>
 
@@ -136,8 +137,12 @@ void evidence_note(struct evidence *e, const struct condition *c,
 	}
 	if (e->wanted & OF_OBJECTS)
 		all.facts |= find_in_object(c, s->json, all.facts);
-	if (is_news(e, all))
+	if ((e->wanted & FOUND_NEIGHBOUR) != 0 && ++e->objects == SCAN_SAMPLE) {
+		e->absent |= FOUND_NEIGHBOUR & ~all.facts;
 		learn(e, c, all);
+	} else if (is_news(e, all)) {
+		learn(e, c, all);
+	}
 }
 
 struct glimpse {
@@ -278,6 +283,14 @@ static int refuse(const struct condition *c, const struct value_rule *rule)
 		       reading_certain(r, 1, forms[1]));
 }
 
+/* PATH!= tests for the member too. */
+static enum where_op op_as_written(const struct condition *c)
+{
+	struct where w;
+
+	return where_parse(c->written, &w) == 0 ? w.op : c->operand.op;
+}
+
 int evidence_conclude(struct evidence *e, const struct condition *c,
 		      const struct scope *s, struct condition_room *room)
 {
@@ -290,10 +303,7 @@ int evidence_conclude(struct evidence *e, const struct condition *c,
 		return r != 0 ? r : no_memory();
 	if ((e->facts & FOUND_MEMBER) == 0)
 		return c->is_key ? 0
-				 : names_check(s, c->name,
-					       slice_eq(slice_strip(c->written,
-								    " \t"),
-							c->name.text));
+				 : names_check(s, c->name, op_as_written(c));
 	rule = rule_find(use_of(c), e->facts);
 	return rule->treatment == TREAT_AS_MISTAKE ? refuse(c, rule) : 0;
 }

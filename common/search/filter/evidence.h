@@ -12,8 +12,9 @@
 
 struct evidence {
 	fact_set facts, absent;
-	fact_set wanted; /* 0: further values change nothing */
-	uint32_t minors; /* of the operand's whole part */
+	fact_set wanted;  /* 0: further values change nothing */
+	uint32_t minors;  /* of the operand's whole part */
+	unsigned objects; /* that were searched for a neighbour */
 };
 
 struct evidence evidence_begin(const struct condition *c);

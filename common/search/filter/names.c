@@ -9,6 +9,7 @@
 
 #include <ctype.h>
 #include <stdcountof.h>
+#include <strings.h>
 #include <sys/param.h>
 
 #define LISTED_MAX 8u
@@ -87,8 +88,8 @@ static bool has_any(struct slice text, const char *set)
 
 static struct formula formula_of(struct slice name)
 {
-	static const char separators[] = "()*+/-";
-	struct formula f = {.needs_all = !has_any(name, "(*+/")};
+	const char *separators = has_any(name, "(") ? "()*+/%^-." : "*+/%^-";
+	struct formula f = {.needs_all = !has_any(name, "(*+/^")};
 	struct decimal unused;
 
 	for (size_t from = 0, to = 0;
@@ -105,8 +106,24 @@ static struct formula formula_of(struct slice name)
 		if (word.len != 0 && !scalar_parse_decimal(word, &unused) &&
 		    (to == name.len || name.data[to] != '('))
 			f.operands[f.n++] = word;
+		if (f.n != 0 && slice_eq(word, slice_str(WHERE_KEY)))
+			f.found |= 1U << (f.n - 1);
 	}
 	return f;
+}
+
+/* !Ship Date names a member that may be missing, but !paid is null does not. */
+static bool is_phrase(struct slice name, enum where_op op)
+{
+	static const char *const words[] = {" is ",  " in (",  " or ",
+					    " and ", " like ", " between "};
+
+	for (size_t i = 0; op == WHERE_MISSING && i < countof(words); i++)
+		for (size_t at = 0, len = strlen(words[i]);
+		     at + len <= name.len; at++)
+			if (strncasecmp(name.data + at, words[i], len) == 0)
+				return true;
+	return op == WHERE_EXISTS && has_any(name, " \t");
 }
 
 static bool is_formula(const struct formula *f)
@@ -190,7 +207,7 @@ static int refuse_question(const char *name, const char *why)
 }
 
 static int refuse(const struct scope *s, struct where_word name, size_t within,
-		  bool is_alone)
+		  enum where_op op)
 {
 	struct nearest_name n = {.scope = s,
 				 .wanted = name.text,
@@ -209,8 +226,7 @@ static int refuse(const struct scope *s, struct where_word name, size_t within,
 			shown[0],
 			"there are no functions or arithmetic: compare a "
 			"member itself, or print it with --columns");
-	else if (r >= 0 && n.distance > TYPO && is_alone &&
-		 has_any(name.text, " \t"))
+	else if (r >= 0 && n.distance > TYPO && is_phrase(name.text, op))
 		r = refuse_question(
 			shown[0],
 			"a condition is PATH, !PATH, or PATH and a value with "
@@ -240,7 +256,7 @@ static bool is_trusted(struct where_word name)
 	return name.quote != 0 || name.has_quoted_names;
 }
 
-int names_check(const struct scope *s, struct where_word name, bool is_alone)
+int names_check(const struct scope *s, struct where_word name, enum where_op op)
 {
 	char shown[KEY_TEXT_MAX];
 
@@ -249,12 +265,12 @@ int names_check(const struct scope *s, struct where_word name, bool is_alone)
 			       "no value has the member '%s': a condition "
 			       "takes a period, as in day=2026-03",
 			       key_text(name.text, shown));
-	return is_trusted(name) ? 0 : refuse(s, name, TYPO, is_alone);
+	return is_trusted(name) ? 0 : refuse(s, name, TYPO, op);
 }
 
 int names_refuse(const struct scope *s, struct where_word name)
 {
-	return is_trusted(name) ? 0 : refuse(s, name, FAR, false);
+	return is_trusted(name) ? 0 : refuse(s, name, FAR, WHERE_EQ);
 }
 
 int names_require(const struct scope *s, struct where_word name, uint64_t path)

@@ -9,12 +9,11 @@
 
 #include "search/filter/member.h"
 
-/* For a member that no value has: KV_EDATA if it looks like a typo of another,
- * or like a formula over others. With `is_alone`, the name is a whole
- * condition, so several words are a phrase like "a is null". A quoted name is
- * never refused. */
+/* For a member that no value has, in a condition with that operator: KV_EDATA
+ * if it looks like a typo of another, a formula over others, or a phrase like
+ * "a is null". A quoted name is never refused. */
 [[nodiscard]] int names_check(const struct scope *s, struct where_word name,
-			      bool is_alone);
+			      enum where_op op);
 /* KV_EDATA unless it is quoted, with a similar name if there is one. */
 [[nodiscard]] int names_refuse(const struct scope *s, struct where_word name);
 

@@ -165,6 +165,8 @@ static void read_meanings(struct operand *o, struct slice string,
 	o->is_time = read_year(o->text, &o->times->span) ||
 		     notation_time(o->text, &o->times->span);
 	o->readings = readings_of(o->text);
+	o->is_quoted_time =
+		o->is_quoted && (relative != nullptr || o->readings.is_date);
 	if (o->is_quoted)
 		return;
 	take_readings(o);
@@ -174,7 +176,9 @@ static void read_meanings(struct operand *o, struct slice string,
 	}
 	o->is_word =
 		o->type >= SCALAR_STRING && o->number.len == 0 && !o->is_time;
-	o->asks |= o->is_word ? ASKS_WORD : 0;
+	o->asks |= o->is_word && (o->type == SCALAR_STRING || o->op >= WHERE_LT)
+			   ? ASKS_WORD
+			   : 0;
 }
 
 /* Near the ends of a period, only the text of a time shows its day. */

@@ -25,6 +25,8 @@ struct operand {
 	bool is_quoted;
 	bool is_word; /* it is compared as text, without being quoted */
 	bool is_time;
+	bool is_quoted_time; /* not in ISO 8601, so dates are not in its order
+			      */
 	struct readings readings;
 	struct slice number; /* its key; or empty */
 	/* The readings of a time. The second is set with ASKS_EITHER_DAY. */

@@ -288,7 +288,10 @@ static uint32_t add_with_readings(struct parser *p, struct slice text)
 
 	append(p, &list, add_phrase(p, text, false));
 	for (size_t i = 0; i < r.n && !r.is_guess && p->result == 0; i++)
-		if (!has_same_words(text, slice_str(r.texts[i])))
+		/* 100% would find every 1. */
+		if (!has_same_words(text, slice_str(r.texts[i])) &&
+		    (i == 0 || r.doubt != ASKS_PERCENT ||
+		     strchr(r.texts[i], '.') != NULL))
 			append(p, &list,
 			       add_phrase(p, slice_str(r.texts[i]), false));
 	return join(p, &list, EXPR_ANY);

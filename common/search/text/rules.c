@@ -18,6 +18,9 @@ constexpr fact_set FIGURES = SHOWS_BAND | SHOWS_MINUTES | SHOWS_SECONDS |
 constexpr fact_set DISORDER = SHOWS_TIME | SHOWS_DIGITS | SEVERAL_UNITS;
 
 static const char two_readings[] = "the value has two readings here";
+static const char two_members[] =
+	"a condition cannot compare two members; print both with --columns, or "
+	"quote the value if it is text";
 static const char left_out[] =
 	"an import leaves out empty cells and placeholders among numbers or "
 	"dates; write ! and the member's name to find where it is missing, or "
@@ -77,12 +80,12 @@ static const struct value_rule rules[] = {
  "write a period, as in day=2026-03"},
 
 /* The condition means something that kv cannot evaluate. */
+{USE_RANGE, ASKS_WORD | FOUND_NEIGHBOUR, 0, SHOWS_WORD, TREAT_AS_MISTAKE,
+ two_members},
 {USE_RANGE, ASKS_WORD | SHOWS_NUMBER, 0, SHOWS_WORD, TREAT_AS_MISTAKE,
  "the member has numbers, and the value is a word; write a number"},
 {EQUALITY, ASKS_WORD | FOUND_NEIGHBOUR, TYPED, FOUND_FIRST | FOUND_LONE_WORD,
- TREAT_AS_MISTAKE,
- "a condition cannot compare two members; print both with --columns, or quote "
- "the value if it is text"},
+ TREAT_AS_MISTAKE, two_members},
 {USE_PATTERN, ASKS_BAR, 0, SHOWS_BAR, TREAT_AS_MISTAKE,
  "a bar in a pattern is only a bar, and no value has one; give each alternative "
  "its own condition with --or"},

@@ -34,6 +34,12 @@ sheets() {
 	assert_output "$(seq 100)"
 	run -0 kv-search --columns n -w 'n>3' --offset 2 -n 90
 	assert_output "$(seq 6 95)"
+	for condition in n!=null n!=none 'n>0.500'; do
+		run -0 kv-search --columns n -w "$condition"
+		assert_output "$(seq 100)"
+	done
+	run -65 kv-search --columns n -w 'n!~1|2'
+	assert_output --partial 'a bar'
 	run -65 kv-search --columns nn
 	assert_output --partial "no value has the member 'nn'"
 	kv-set 101 '{"n":"many"}'

@@ -57,6 +57,8 @@ check_readings() {
 	prints 2 -w 'x>1.500'
 	sheet x 5% 12%
 	prints 2 -w 'x>5%'
+	sheet x 50% 100%
+	prints 2 100%
 	sheet x 0.04 0.12
 	refuses 'write 5 or 0.05' -w 'x>5%'
 	sheet x 01/02/2026 01/15/2026
@@ -82,8 +84,11 @@ check_orders() {
 	prints 100+ --max x
 	sheet x 10:15 8:30 closed
 	prints '1 2 3' --sort -x
+	prints 1 -w x!=closed -w 'x>9:00'
 	sheet x '12 kg' '4 kg'
 	prints '2 1' --sort x
+	prints 1 -w 'x>=5 kg'
+	refuses 'cannot decide' -w 'x>=5 g'
 	sheet x '4 kg' '500 g'
 	refuses 'text(x)' --sort x
 	sheet x 1:05:00 59:30
@@ -114,7 +119,14 @@ check_mistakes() {
 		$'2026-04-01\t1\t7\tBath\t'
 	refuses '30 days ago' -w 'due<soon'
 	refuses 'write a' -w 'total>paid'
-	refuses 'the value is a word' -w city=Hull -w 'total>paid'
+	refuses 'the value is a word' -w city=Hull -w 'total>much'
+	refuses 'cannot compare two members' -w city=Hull -w 'total>paid'
+	refuses 'leave out the quotes' -w "due>'30 days ago'"
+	refuses 'leave out the quotes' -w 'due>"12/31/2026"'
+	for formula in total%2=1 'total^2>4' 'city.lower()=york' 'lower(@key)=x'; do
+		refuses 'no functions' -w "$formula"
+	done
+	refuses 'a condition is PATH' -w '!paid is null'
 	refuses 'cannot compare two members' -w paid!=total
 	refuses 'no functions' -w 'lower(city)=york'
 	refuses 'no functions' -w 'total-paid>0'
@@ -130,6 +142,8 @@ check_mistakes() {
 	prints 0 --sum '"refund"'
 	prints '=2' --count-by '"refund"'
 	prints '1 2' --sort '"refund"'
+	sheet $'start\tend' $'09:30\t10:45'
+	refuses 'cannot compare two members' -w 'end<start'
 }
 
 # bats test_tags=quick
