@@ -2,15 +2,16 @@
  * kv-cache - print a command's stored output, or run it and store that.
  *
  * A hit only reads. A miss takes a lock and looks again, so callers that come
- * at once run the command once. In Ceph that lock may have another hash tag
- * than the key, so it cannot fence the write. A late writer finds the key set
- * instead.
+ * at once run the command once. The lock fences the write, so the server
+ * refuses output that a deletion has made stale (ops/fill.h). In Ceph that
+ * needs a hash tag. Without one, a late writer finds the key set instead.
  */
 #include "base/arena.h"
 #include "cli/lock/holder.h"
 #include "cli/program.h"
 #include "client/client.h"
 #include "client/open.h"
+#include "txn/lock_name.h"
 
 #define USAGE                                                                  \
 	"usage: kv-cache [options] KEY COMMAND [ARGUMENT...]\n"                \
@@ -21,16 +22,12 @@
 	"\nExample:\n"                                                         \
 	"  $ kv-cache --ttl 1h packages ls /usr/share/doc\n"
 
-/* A user's own lock may have the key's name. Rights go by prefix, so they cover
- * the key with a suffix. */
-#define LOCK_SUFFIX " (filling the cache)"
-#define LOCK_KEY_MAX (KV_KEY_MAX / 2)
-
 struct cache {
 	struct holder holder; /* first, for fill() */
 	struct slice key;
-	char lock_name[LOCK_KEY_MAX + sizeof(LOCK_SUFFIX)];
+	char lock_name[FILL_KEY_MAX + sizeof(FILL_SUFFIX)];
 	bool is_damaged; /* the key's value */
+	bool is_fenced;
 	uint64_t ttl_ms;
 	struct slice output; /* in one of these: */
 	struct arena memory;
@@ -80,9 +77,14 @@ static int store(const struct cache *cache, kv *db)
 		.value = cache->output.len != 0 ? cache->output : slice_str(""),
 		.expires_ms = client_expiry(cache->ttl_ms)};
 	struct request req = {.op = OP_SET, .changes = &change, .nchanges = 1};
-	int r = lock_insist(db, &req);
 	struct err_saved why;
+	int r;
 
+	if (cache->is_fenced) {
+		req.lock = cache->holder.lock.name;
+		req.token = cache->holder.lock.token;
+	}
+	r = lock_insist(db, &req);
 	if (r == 0 || r == KV_ECONDITION)
 		return 0;
 	err_save(&why);
@@ -95,10 +97,15 @@ static int run(struct cache *cache, kv *db, const struct guard *guard,
 {
 	const struct holder *h = &cache->holder;
 	bool is_too_long = false, broken;
-	int r = capture_new(&cache->capture, CAPTURE_HOLD, KV_VALUE_MAX, NULL);
+	bool is_in_ceph = false;
+	int r = client_is_in_ceph(db, &is_in_ceph);
 
+	if (r == 0)
+		r = capture_new(&cache->capture, CAPTURE_HOLD, KV_VALUE_MAX,
+				NULL);
 	if (r != 0)
 		return r;
+	cache->is_fenced = !is_in_ceph || key_has_braces(h->lock.name);
 	command->capture = cache->capture;
 	*status = run_command(command, db, &h->where, &h->lock, guard);
 	if (!capture_is_done(cache->capture))
@@ -151,7 +158,7 @@ static int take_operands(struct cache *cache, const struct options *o)
 	h->argv = rest;
 	cache->key = slice_str(o->operands[0]);
 	(void)snprintf(cache->lock_name, sizeof(cache->lock_name),
-		       "%.*s" LOCK_SUFFIX, (int)LOCK_KEY_MAX, o->operands[0]);
+		       "%.*s" FILL_SUFFIX, (int)FILL_KEY_MAX, o->operands[0]);
 	h->lock.name = slice_str(cache->lock_name);
 	return client_check_key(cache->key);
 }

@@ -286,6 +286,7 @@ static int delete_keys(struct job *job, kv *db, uint64_t *count)
 					 ? is_in_other_database
 					 : NULL,
 			.chunk = job->chunk,
+			.invalidates_fills = job->req.has_range,
 			.total = job->req.has_range ? job->total
 						    : job->keys.count,
 			.progress_fd = STDERR_FILENO,

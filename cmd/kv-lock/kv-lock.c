@@ -4,6 +4,7 @@
 #include "cli/lock/holder.h"
 #include "cli/program.h"
 #include "client/client.h"
+#include "txn/lock_name.h"
 
 #define USAGE                                                                 \
 	"usage: kv-lock [options] NAME [--] COMMAND [ARGUMENT...]\n"          \
@@ -19,7 +20,7 @@
 
 struct job {
 	struct holder holder;
-	bool list, json, release;
+	bool list, json, release, shares, has_slots;
 	char *shell[4]; /* the command, with -c */
 };
 
@@ -31,12 +32,18 @@ static void add_options(struct options *o, struct job *job)
 		 "lease duration: the lock expires this long after its last "
 		 "renewal (10)",
 		 .number = &h->lock.ttl_ms, .unit = OPTION_SECONDS},
+		{"slots", 0, "N", "admit up to N holders at once (1)",
+		 .given = &job->has_slots, .small = &h->slots, .min = 1,
+		 .max = SLOTS_MAX},
+		{"shared", 's', NULL,
+		 "admit any number of holders that share it too",
+		 .given = &job->shares},
 		{"hold", 0, "SECONDS",
 		 "nobody else gets the lock until this long after it was "
 		 "acquired",
 		 .number = &h->hold_ms, .unit = OPTION_SECONDS},
 		{"release", 0, NULL,
-		 "end the hold on NAME; a running command keeps its lock",
+		 "end the holds on NAME; a running command keeps its lock",
 		 .given = &job->release},
 		{"foreground", 0, NULL,
 		 "leave COMMAND in the caller's process group, even without a "
@@ -113,8 +120,12 @@ static int check_options(struct job *job, size_t n, char **operands)
 		why = "--json requires --list";
 	else if (h->hold_ms != 0 && job->list)
 		why = "--hold cannot be combined with --list";
+	else if (job->shares + job->has_slots + (job->list || job->release) > 1)
+		why = "--shared and --slots exclude each other, --list and "
+		      "--release";
 	if (why != NULL)
 		return err_set(KV_EUSAGE, "%s", why);
+	h->slots = job->shares ? SLOTS_ANY : h->slots;
 	h->argv = operands + 1 + dashes;
 	if (job->list)
 		return 0;

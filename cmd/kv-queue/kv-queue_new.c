@@ -10,29 +10,33 @@
 #include "base/algo/hash_index.h"
 #include "base/algo/json_string.h"
 #include "base/err.h"
+#include "cli/lock/census.h"
 #include "client/client.h"
 #include "client/open.h"
 #include "ops/job_result.h"
-#include "txn/name.h"
+#include "txn/lock_name.h"
 
-#include <stdcountof.h>
 #include <stdlib.h>
 
 #define LEASE_MS 10000U
 
-struct candidate {
-	XXH128_hash_t digest;
-	bool is_known;
+/* A result or dead letter. */
+struct remain {
+	struct slice key;
+	size_t job;
+	uint64_t queued_as; /* see struct job_fate */
 };
 
 struct selection {
 	kv *db;
-	struct client_lock *lock;
-	const struct client_queue *queue;
-	struct candidate *candidates; /* one for each job */
-	struct hash_index index;      /* of the first with each value */
-	struct slice prefix;	      /* that is being read */
-	struct job_success success;
+	struct client_lock *lock; /* or NULL */
+	struct queue_names queue;
+	struct letters letters;
+	struct job_survey *survey;
+	XXH128_hash_t *digests;	 /* one for each job */
+	struct hash_index index; /* of the first with each value */
+	struct job_summary result;
+	bool notes_letters;
 };
 
 /* ---- taking turns ---- */
@@ -96,7 +100,7 @@ static int keep_turn(void *arg)
 {
 	const struct selection *s = arg;
 
-	return s->lock->token != 0 &&
+	return s->lock != NULL && s->lock->token != 0 &&
 			       lock_clock_ms() - s->lock->from_ms > LEASE_MS / 3
 		       ? lock_renew(s->db, s->lock)
 		       : 0;
@@ -104,54 +108,108 @@ static int keep_turn(void *arg)
 
 /* ---- comparing ---- */
 
-static struct candidate *find(const struct selection *s, XXH128_hash_t digest)
+static bool find_place(const struct selection *s, XXH128_hash_t digest,
+		       size_t *place)
+{
+	for (size_t probe = 0;
+	     hash_index_next(&s->index, (uint32_t)digest.low64, &probe, place);)
+		if (XXH128_isEqual(s->digests[*place], digest))
+			return true;
+	return false;
+}
+
+static struct job_fate *find(const struct selection *s, XXH128_hash_t digest)
 {
 	size_t place;
 
-	for (size_t probe = 0; hash_index_next(
-		     &s->index, (uint32_t)digest.low64, &probe, &place);)
-		if (XXH128_isEqual(s->candidates[place].digest, digest))
-			return &s->candidates[place];
-	return NULL;
+	return find_place(s, digest, &place) ? &s->survey->fates[place] : NULL;
 }
 
-static void note_known(const struct selection *s, XXH128_hash_t digest)
+static bool has_job(const struct selection *s, struct slice key)
 {
-	struct candidate *c = find(s, digest);
-
-	if (c != NULL)
-		c->is_known = true;
+	return slice_has_prefix(key, s->queue.prefix) &&
+	       (s->queue.nested ||
+		name_has_job(s->queue.prefix, key, s->queue.issued));
 }
 
-static bool has_job(const struct selection *s, struct slice prefix,
-		    struct slice key)
+static uint64_t hash_after(struct slice prefix, struct slice key)
 {
-	return slice_has_prefix(key, prefix) &&
-	       (s->queue->nested || name_has_job(prefix, key, ISSUED_UNKNOWN));
+	return XXH3_64bits(key.data + prefix.len, key.len - prefix.len);
+}
+
+static int note_remain(const struct selection *s, const struct job_fate *fate,
+		       struct slice key, uint64_t queued_as)
+{
+	struct job_survey *survey = s->survey;
+	char *copy = arena_alloc(&survey->keys, 1, key.len);
+
+	if (copy != NULL)
+		buf_append(&survey->remains,
+			   &(struct remain){
+				   {memcpy(copy, key.data, key.len), key.len},
+				   (size_t)(fate - survey->fates),
+				   queued_as},
+			   sizeof(struct remain));
+	return copy == NULL || buf_failed(&survey->remains)
+		       ? err_no_memory("the results")
+		       : 0;
 }
 
 static int note_job(void *arg, const struct item *item)
 {
 	const struct selection *s = arg;
+	struct buf *stranger = &s->survey->stranger;
+	struct job_fate *fate;
 
-	if (!item->part && has_job(s, s->prefix, item->key))
-		note_known(s, job_digest(item->value));
-	return 0;
+	if (item->part || !has_job(s, item->key))
+		return 0;
+	fate = find(s, job_digest(item->value));
+	if (fate != NULL) {
+		fate->is_queued = true;
+		fate->queued_as = hash_after(s->queue.prefix, item->key);
+	} else if (stranger->len == 0) {
+		buf_append_slice(stranger, item->key);
+	}
+	return buf_failed(stranger) ? err_no_memory("a key") : 0;
+}
+
+static int note_letter(void *arg, const struct item *item)
+{
+	const struct selection *s = arg;
+	struct job_fate *fate =
+		!item->part && letters_have(&s->letters, item->key)
+			? find(s, job_digest(item->value))
+			: NULL;
+
+	if (fate == NULL)
+		return 0;
+	fate->is_dead = true;
+	return s->notes_letters
+		       ? note_remain(s, fate, item->key,
+				     hash_after(s->queue.dead, item->key))
+		       : 0;
 }
 
 /* Several queues may share a prefix for their results. */
 static int note_result(void *arg, const struct item *item)
 {
 	struct selection *s = arg;
-	struct job_success *done = &s->success;
+	struct job_summary *result = &s->result;
+	struct job_fate *fate;
 
-	if (item->part || !job_result_succeeded(item->value, done))
+	if (item->part || !job_result_read(item->value, result))
 		return 0;
-	if (buf_failed(&done->key_text) || buf_failed(&done->job_text))
+	if (buf_failed(&result->key_text) || buf_failed(&result->job_text))
 		return err_no_memory("a result");
-	if (has_job(s, s->queue->prefix, done->key))
-		note_known(s, done->digest);
-	return 0;
+	fate = has_job(s, result->key) ? find(s, result->digest) : NULL;
+	if (fate == NULL)
+		return 0;
+	fate->has_result = true;
+	fate->has_succeeded |= result->status == 0;
+	fate->worker_died = result->worker_died;
+	fate->status = result->status;
+	return note_remain(s, fate, item->key,
+			   hash_after(s->queue.prefix, result->key));
 }
 
 static int read_all(struct selection *s, struct slice prefix,
@@ -159,59 +217,131 @@ static int read_all(struct selection *s, struct slice prefix,
 {
 	const struct range range = {.prefix = prefix, .whole = true};
 
-	s->prefix = prefix;
-	return client_scan(s->db, &range,
-			   s->lock->token != 0 ? SCAN_INTERLEAVED : 0, fn,
-			   keep_turn, s);
+	return client_scan(
+		s->db, &range,
+		s->lock != NULL && s->lock->token != 0 ? SCAN_INTERLEAVED : 0,
+		fn, keep_turn, s);
 }
 
-static int compare(struct selection *s, const struct change *jobs, size_t n)
+static int read_letters(struct selection *s, bool notes)
 {
-	const struct client_queue *q = s->queue;
-	const struct slice order[] = {q->dead, q->prefix, q->dead};
-	int r = 0;
+	int r = letters_open(&s->letters, s->db, s->queue);
+
+	s->notes_letters = notes;
+	if (r == 0)
+		r = read_all(s, s->queue.dead, note_letter);
+	letters_release(&s->letters);
+	return r;
+}
+
+static int compare(struct selection *s, struct slice results,
+		   const struct change *jobs, size_t n)
+{
+	struct job_fate *fates = s->survey->fates;
+	int r;
 
 	for (size_t i = 0; i < n; i++) {
-		XXH128_hash_t digest = job_digest(jobs[i].value);
-
-		s->candidates[i] =
-			(struct candidate){digest, find(s, digest) != NULL};
-		if (!s->candidates[i].is_known)
-			hash_index_add(&s->index, (uint32_t)digest.low64, i);
+		s->digests[i] = job_digest(jobs[i].value);
+		fates[i].is_repeat = find_place(s, s->digests[i], &(size_t){0});
+		if (!fates[i].is_repeat)
+			hash_index_add(&s->index, (uint32_t)s->digests[i].low64,
+				       i);
 	}
-	for (size_t i = 0; r == 0 && i < countof(order); i++)
-		r = read_all(s, order[i], note_job);
-	if (r == 0 && q->results.len != 0)
-		r = read_all(s, q->results, note_result);
+	r = read_letters(s, false);
+	if (r == 0)
+		r = read_all(s, s->queue.prefix, note_job);
+	if (r == 0)
+		r = read_letters(s, true);
+	if (r == 0 && results.len != 0)
+		r = read_all(s, results, note_result);
 	return r != 0 ? r : keep_turn(s);
 }
 
-int new_jobs_select(struct new_jobs_turn *turn, kv *db,
-		    const struct client_queue *queue, struct change *jobs,
-		    size_t *n)
+int job_survey_take(struct job_survey *survey, kv *db,
+		    struct new_jobs_turn *turn,
+		    const struct client_queue *queue, const struct change *jobs,
+		    size_t n)
 {
-	struct selection s = {.db = db, .lock = &turn->lock, .queue = queue};
-	size_t kept = 0;
+	struct selection s = {.db = db,
+			      .lock = turn != NULL ? &turn->lock : NULL,
+			      .queue = queue_of_worker(queue),
+			      .survey = survey};
 	int r;
 
 	if (queue->results.len != 0 && !json_is_text(queue->prefix))
-		return err_set(
-			KV_EUSAGE,
-			"--new with --results requires a PREFIX in UTF-8");
-	s.candidates = calloc(*n, sizeof(*s.candidates));
-	if (s.candidates == NULL ||
-	    hash_index_reserve(&s.index, *n, NULL) != 0) {
-		free(s.candidates);
+		return err_set(KV_EUSAGE,
+			       "comparing results requires a PREFIX in UTF-8");
+	survey->fates = calloc(n, sizeof(*survey->fates));
+	s.digests = calloc(n, sizeof(*s.digests));
+	if (hash_index_reserve(&s.index, n, NULL) != 0 ||
+	    survey->fates == NULL || s.digests == NULL) {
+		hash_index_release(&s.index);
+		free(s.digests);
 		return err_no_memory("the new jobs");
 	}
-	r = compare(&s, jobs, *n);
-	for (size_t i = 0; r == 0 && i < *n; i++)
-		if (!s.candidates[i].is_known)
-			jobs[kept++] = jobs[i];
-	*n = kept;
-	free(s.candidates);
+	r = compare(&s, queue->results, jobs, n);
+	free(s.digests);
 	hash_index_release(&s.index);
-	buf_release(&s.success.key_text);
-	buf_release(&s.success.job_text);
+	buf_release(&s.result.key_text);
+	buf_release(&s.result.job_text);
 	return r;
+}
+
+void job_survey_release(struct job_survey *survey)
+{
+	free(survey->fates);
+	buf_release(&survey->stranger);
+	buf_release(&survey->remains);
+	arena_release(&survey->keys);
+}
+
+/* ---- choosing ---- */
+
+/* What a job has left since it was seen in the queue belongs to this run. */
+static void list_replaced(const struct job_survey *survey, const char *runs,
+			  struct buf *deleted)
+{
+	const struct remain *remains = (const void *)survey->remains.data;
+
+	for (size_t i = 0; i < survey->remains.len / sizeof(*remains); i++) {
+		const struct remain *x = &remains[i];
+		const struct job_fate *fate = &survey->fates[x->job];
+
+		if (runs[x->job] &&
+		    !(fate->is_queued && fate->queued_as == x->queued_as))
+			buf_append(deleted, &x->key, sizeof(x->key));
+	}
+}
+
+int job_survey_choose(const struct job_survey *survey,
+		      const struct job_choice *choice,
+		      const struct change *jobs, size_t n, struct buf *added,
+		      struct buf *deleted)
+{
+	char text[KEY_TEXT_MAX];
+	struct buf runs = {0};
+	bool failed;
+
+	if (choice->replaces && survey->stranger.len != 0)
+		return err_set(KV_EDATA,
+			       "the queue holds jobs that are not in the "
+			       "input, such as '%s': "
+			       "finish or delete them, or use another prefix",
+			       key_text(buf_slice(&survey->stranger), text));
+	for (size_t i = 0; i < n; i++) {
+		const struct job_fate *fate = &survey->fates[i];
+		const bool is_to_run = !fate->is_repeat &&
+				       choice->is_to_run(choice->arg, i, fate);
+
+		buf_append_char(&runs, (char)is_to_run);
+		if (is_to_run && !fate->is_queued)
+			buf_append(added, &jobs[i], sizeof(*jobs));
+	}
+	failed = buf_failed(&runs) || runs.data == NULL;
+	if (choice->replaces && !failed)
+		list_replaced(survey, runs.data, deleted);
+	buf_release(&runs);
+	return failed || buf_failed(added) || buf_failed(deleted)
+		       ? err_no_memory("the new jobs")
+		       : 0;
 }

@@ -10,9 +10,9 @@
 #include "kv-queue_retry.h"
 
 #include "base/arena.h"
+#include "cli/lock/census.h"
 #include "cli/program.h"
 #include "client/client.h"
-#include "txn/name.h"
 #include "types/part.h"
 
 #include <sys/param.h>
@@ -27,6 +27,7 @@ struct move {
 struct retry {
 	kv *db;
 	const struct client_queue *queue;
+	struct letters letters;
 	struct out *out;
 	struct buf moves; /* that are not written yet: about a page of a scan */
 	struct buf changes;  /* of one write */
@@ -191,8 +192,7 @@ static int add_scanned(void *arg, const struct item *item)
 	int r;
 
 	if (!item_is_last(item) ||
-	    (!t->queue->nested &&
-	     !name_covers(t->queue->dead, item->key, t->queue->issued)))
+	    (!t->queue->nested && !letters_have(&t->letters, item->key)))
 		return 0;
 	if (item->part)
 		r = err_set(KV_EDATA, "'%s' holds a collection, not a string",
@@ -243,8 +243,12 @@ int retry_jobs(kv *db, const struct client_queue *queue, char *const *keys,
 	const struct range all = {.prefix = queue->dead};
 	struct retry t = {.db = db, .queue = queue, .out = out};
 	int r = 0;
+	struct queue_names names = queue_with_nested(queue);
 
+	names.nested = true; /* it also moves what does not fit a bare name */
 	if (keys[0] == NULL)
+		r = letters_open(&t.letters, db, names);
+	if (r == 0 && keys[0] == NULL)
 		r = client_scan(db, &all,
 				SCAN_EXACT | SCAN_DAMAGED | SCAN_INTERLEAVED,
 				add_scanned, write_all, &t);
@@ -257,6 +261,7 @@ int retry_jobs(kv *db, const struct client_queue *queue, char *const *keys,
 		err_set(0, "name the queue's own prefix, without 'dead:'");
 		program_complain();
 	}
+	letters_release(&t.letters);
 	buf_release(&t.moves);
 	buf_release(&t.changes);
 	arena_release(&t.memory);

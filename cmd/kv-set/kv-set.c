@@ -509,8 +509,9 @@ static int push(const struct job *job, kv *db, struct slice value,
 {
 	struct item made = {0};
 	struct change c = {.key = slice_str(job->operands[0]), .value = value};
-	int r = lock_push_jobs(db, NULL, &c, 1, &job->write, job->delay_ms,
-			       &made.key);
+	int r = lock_push_jobs(
+		db, &c, 1, &job->write,
+		&(struct push_options){.delay_ms = job->delay_ms}, &made.key);
 
 	if (r == 0 && job->database.chosen)
 		(void)key_database(made.key, &made.key);

@@ -8,6 +8,7 @@
 #include "cli/batch.h"
 #include "cli/progress.h"
 #include "client/client.h"
+#include "txn/lock_name.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -20,6 +21,7 @@
 /* A chunk waits so long for a full cluster to purge the earlier ones. */
 #define ROOM_MS 60000U
 #define BACKOFF_MS 200
+#define LOCKS_PAGE 1000U
 
 struct deletion {
 	kv *db;
@@ -127,6 +129,43 @@ static int delete_chunk(struct deletion *d)
 	return r;
 }
 
+/* The key that a kv-cache is filling is missing, so no listing of keys has it.
+ */
+static int invalidate_fills(struct deletion *d)
+{
+	struct request list = {
+		.op = OP_LOCKS,
+		.range = {d->options->prefix, .limit = LOCKS_PAGE}};
+	struct reply reply = {0};
+	bool goes_on = false;
+	int r = client_has_queues(d->db, &goes_on);
+
+	batch_clear(&d->batch);
+	buf_clear(&d->from);
+	while (r == 0 && goes_on) {
+		list.range.from = buf_slice(&d->from);
+		r = buf_failed(&d->from) ? err_no_memory("a name")
+					 : client_ask(d->db, &list, &reply);
+		goes_on = reply.nitems == LOCKS_PAGE;
+		for (size_t i = 0; r == 0 && i < reply.nitems; i++) {
+			struct slice key = reply.items[i].key;
+
+			buf_clear(&d->from);
+			buf_append_slice(&d->from, key);
+			if (!name_ends_with(key, FILL_SUFFIX))
+				continue;
+			key.len -= strlen(FILL_SUFFIX);
+			if (slice_has_prefix(key, list.range.prefix))
+				r = batch_add(&d->batch,
+					      &(struct change){
+						      .key = key,
+						      .kind = CHANGE_DELETE});
+		}
+	}
+	buf_clear(&d->from);
+	return r != 0 || d->batch.count == 0 ? r : delete_chunk(d);
+}
+
 static int explain(int code, uint64_t deleted)
 {
 	enum cause cause = err_cause();
@@ -148,6 +187,8 @@ int delete_chunks(kv *db, const struct delete_options *options,
 	int more = 1, r = 0;
 
 	progress_begin(&progress, options->progress_fd, options->total);
+	if (options->invalidates_fills)
+		r = invalidate_fills(&d);
 	while (more == 1 && r == 0) {
 		more = options->list != NULL ? gather_listed(&d) : gather(&d);
 		if (more < 0)

@@ -27,6 +27,7 @@ struct delete_options {
 	uint64_t chunk;	 /* keys in one write */
 	uint64_t total;	 /* keys expected, for the progress bar; 0: unknown */
 	int progress_fd; /* -1: none */
+	bool invalidates_fills; /* of kv-cache, with the prefix */
 	bool debug_unreliable;
 };
 

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "client/client.h"
 #include "ops/ops.h"
+#include "txn/lock_name.h"
 #include "txn/name.h"
 
 #include <assert.h>
@@ -20,6 +21,7 @@
 /* Between two tries while no server answers. */
 #define PAUSE_MS 50
 #define REDIAL_MS 1000u
+#define HOLDS_PAGE 16u
 
 /* A report waits this much longer for a server that cannot start yet. */
 #define DELAY_MAX_MS 60000u
@@ -102,7 +104,7 @@ static struct request request_for(const struct client_lock *lock,
 	if (q != NULL) {
 		req.range.prefix = q->prefix;
 		req.job.tries = q->limit;
-		req.job.dead = q->dead;
+		req.job.dead = q->limit != 0 ? q->dead : slice_of(NULL, 0);
 		req.job.results = q->results;
 		req.job.nested = q->nested;
 		change->condition = q->endless ? KV_ALWAYS : KV_IF_PRESENT;
@@ -385,31 +387,76 @@ int lock_leave_after(kv *db, const struct client_lock *lock, uint64_t ms)
 }
 
 /* The unlock names the hold's token, so that a retry cannot end a later hold.
- * It is sent even without a hold, for the server to check the rights. */
+ */
+static int end_hold(kv *db, struct client_lock lock, struct slice name,
+		    uint64_t token)
+{
+	struct release how = {.change.key = name, .job.action = JOB_END_HOLD};
+
+	lock.token = token;
+	return insist(db, &lock, &how);
+}
+
+/* Finds the next hold among the lock and its seats, from the name *at on. It
+ * stops at any lock if `takes_any`. *token stays 0 if there is none. */
+static int find_hold(kv *db, struct slice lock, bool takes_any, struct buf *at,
+		     uint64_t *token)
+{
+	struct request find = {.op = OP_LOCKS,
+			       .range = {.prefix = lock, .limit = HOLDS_PAGE}};
+	struct reply reply = {.nitems = HOLDS_PAGE};
+	int r = 0;
+
+	*token = 0;
+	while (r == 0 && reply.nitems == HOLDS_PAGE && !buf_failed(at)) {
+		find.range.from = buf_slice(at);
+		r = client_ask(db, &find, &reply);
+		for (size_t i = 0; r == 0 && i < reply.nitems; i++) {
+			const struct item *item = &reply.items[i];
+
+			if (!slice_eq(seat_read(item->key).lock, lock))
+				return 0;
+			buf_clear(at);
+			buf_append_slice(at, item->key);
+			if (!item->damaged &&
+			    (takes_any ||
+			     lock_read(item->value).holder.len == 0)) {
+				*token = item->version;
+				return buf_failed(at) ? err_no_memory("a name")
+						      : 0;
+			}
+		}
+	}
+	return r == 0 && buf_failed(at) ? err_no_memory("a name") : r;
+}
+
+/* Without a hold, one unlock is sent all the same. The server checks the
+ * rights, and says who has the lock. */
 int lock_end_hold(kv *db, const struct client_lock *lock)
 {
-	const struct request find = {
-		.op = OP_LOCKS, .range = {.prefix = lock->name, .limit = 1}};
-	struct release how = {.change.key = lock->name,
-			      .job.action = JOB_END_HOLD};
-	struct client_lock seen = *lock;
 	char text[KEY_TEXT_MAX];
-	bool on_hold = false;
-	struct reply reply;
-	int r = client_ask(db, &find, &reply);
+	struct buf name = {0};
+	uint64_t token;
+	bool has_ended = false;
+	int r;
 
-	seen.token = INT64_MAX; /* which no lock has */
-	if (r == 0 && reply.nitems != 0 && !reply.items->damaged &&
-	    slice_eq(reply.items->key, lock->name)) {
-		seen.token = reply.items->version;
-		on_hold = lock_read(reply.items->value).holder.len == 0;
+	while ((r = find_hold(db, lock->name, false, &name, &token)) == 0 &&
+	       token != 0 &&
+	       (r = end_hold(db, *lock, buf_slice(&name), token)) == 0) {
+		has_ended = true;
+		buf_append_char(&name, '\0');
 	}
-	if (r == 0)
-		r = insist(db, &seen, &how);
-	if (r == 0 && !on_hold)
-		return err_set(KV_ECONDITION, "'%s' is not on hold",
-			       key_text(lock->name, text));
-	return r;
+	buf_clear(&name);
+	if (r == 0 && !has_ended)
+		r = find_hold(db, lock->name, true, &name, &token);
+	if (r == 0 && !has_ended) /* no lock has the highest token */
+		r = token != 0 ? end_hold(db, *lock, buf_slice(&name), token)
+			       : end_hold(db, *lock, lock->name, INT64_MAX);
+	buf_release(&name);
+	return r != 0 || has_ended
+		       ? r
+		       : err_set(KV_ECONDITION, "'%s' is not on hold",
+				 key_text(lock->name, text));
 }
 
 int lock_end_job(kv *db, const struct client_lock *lock, bool takes_next)
@@ -443,17 +490,21 @@ int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 	return r;
 }
 
-int lock_push_jobs(kv *db, const struct client_lock *fence, struct change *jobs,
-		   size_t n, const struct kv_write *write, uint64_t delay_ms,
+int lock_push_jobs(kv *db, struct change *jobs, size_t n,
+		   const struct kv_write *write, const struct push_options *how,
 		   struct slice *key)
 {
 	const struct request req = {
 		.op = OP_PUSH,
 		.changes = jobs,
 		.nchanges = n,
-		.delay_ms = delay_ms,
-		.lock = fence != NULL ? fence->name : slice_of(NULL, 0),
-		.token = fence != NULL ? fence->token : 0,
+		.keys = how->deleted,
+		.nkeys = how->ndeleted,
+		.delay_ms = how->delay_ms,
+		.is_first = how->is_first,
+		.lock = how->fence != NULL ? how->fence->name
+					   : slice_of(NULL, 0),
+		.token = how->fence != NULL ? how->fence->token : 0,
 		.debug_unreliable = write->debug_unreliable,
 	};
 	uint64_t expires_ms = client_expiry(write->ttl_ms);

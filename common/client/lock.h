@@ -39,7 +39,7 @@ struct client_lock {
 	/* Not empty: the locks are those of the jobs, and `name` is that of the
 	 * one that was taken. */
 	struct client_queue *queue;
-	struct slice name;
+	struct slice name;   /* for a shared lock, the seat: txn/lock_name.h */
 	struct slice holder; /* no two that ask may have the same */
 	uint64_t ttl_ms;
 	uint64_t token;	  /* 0: not held */
@@ -83,7 +83,7 @@ int lock_leave_after(kv *db, const struct client_lock *lock, uint64_t ms);
 /* The same for a holder that has died: its jobs have failed. */
 int lock_report_death(kv *db, const struct client_lock *lock);
 
-/* Ends the hold that lock_leave_after() has left, for any client.
+/* Ends all holds that lock_leave_after() has left, for any client.
  * KV_ECONDITION: the lock is not on hold, and the text says why. */
 int lock_end_hold(kv *db, const struct client_lock *lock);
 
@@ -104,18 +104,21 @@ int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 struct request;
 int lock_insist(kv *db, const struct request *req);
 
-/* Ends the name of the lock under which "kv-queue add --new" compares and adds.
- */
-#define ADD_LOCK_SUFFIX " (adding new jobs)"
+/* What a push does besides adding jobs. */
+struct push_options {
+	uint64_t delay_ms;     /* no worker gets them earlier */
+	bool is_first;	       /* their prefix ends with FIRST_MARK */
+	struct slice *deleted; /* keys */
+	size_t ndeleted;
+	const struct client_lock *fence; /* or NULL */
+};
 
+/* As kv_push(). Each job has the queue's prefix as its key. *key is the new
+ * key, from which push_key() derives those of several jobs. It is valid until
+ * the next call on the kv. */
 struct change;
-
-/* As kv_push(), for jobs that no worker gets before delay_ms have passed. Each
- * has the queue's prefix as its key. *key is the new key, from which push_key()
- * derives those of several jobs. It is valid until the next call on the kv.
- * The write is fenced if `fence` is not NULL. */
-int lock_push_jobs(kv *db, const struct client_lock *fence, struct change *jobs,
-		   size_t n, const struct kv_write *write, uint64_t delay_ms,
+int lock_push_jobs(kv *db, struct change *jobs, size_t n,
+		   const struct kv_write *write, const struct push_options *how,
 		   struct slice *key);
 
 #endif

@@ -3,6 +3,7 @@
  */
 #include "coord/lock_waits.h"
 
+#include "txn/lock_name.h"
 #include "txn/rights.h"
 
 /* The place of a waiter that was told to ask again is kept for this long. */
@@ -23,7 +24,7 @@ static enum wait_kind kind_of(const struct request *req)
 static struct slice key_of(const struct request *req)
 {
 	return kind_of(req) != WAIT_KEY ? req->range.prefix
-					: req->changes[0].key;
+					: seat_read(req->changes[0].key).lock;
 }
 
 struct wait_queue *lock_wait_queue(const struct waiters *t,
@@ -69,6 +70,18 @@ bool lock_wait_begin(struct waiters *t, uint64_t now_ms,
 	return true;
 }
 
+/* Those who have waited behind it may be able to join the holders. */
+static void withdraw(struct waiters *t, struct wait_queue *q, struct waiter *w,
+		     const struct reply *reply)
+{
+	const struct waiter *behind = TAILQ_NEXT(w, next);
+
+	if (q->kind == WAIT_KEY && behind != NULL &&
+	    name_is_seat(behind->task.req->changes[0].key))
+		waiters_wake_queue(t, q);
+	waiters_remove(t, q, w, reply);
+}
+
 void lock_wait_cancel(struct waiters *t, const struct request *req)
 {
 	struct wait_queue *q = lock_wait_queue(t, req);
@@ -77,8 +90,7 @@ void lock_wait_cancel(struct waiters *t, const struct request *req)
 	if (w == NULL || (req->rights != NULL &&
 			  !rights_allow(req->rights, RIGHT_WRITE, key_of(req))))
 		return;
-	waiters_remove(t, q, w,
-		       REFUSAL("lock request cancelled by its holder"));
+	withdraw(t, q, w, REFUSAL("lock request cancelled by its holder"));
 	waiters_prune(t, q);
 }
 
@@ -97,7 +109,7 @@ void lock_waits_time_out(struct waiters *t, struct wait_queue *q,
 		w->searching = false;
 		w->until_ms = now_ms + KEEP_MS;
 		if (w->task.fn == NULL)
-			waiters_remove(t, q, w, again);
+			withdraw(t, q, w, again);
 		else
 			waiters_answer(t, w, again);
 	}

@@ -10,6 +10,7 @@
 #include "fs/holders.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
+#include "txn/lock_name.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -47,28 +48,44 @@ void locks_init(struct locks *l,
 
 /* ---- those who wait ---- */
 
-/* If the lock is free, the first who waits gets it. */
+/* `yields`: somebody waits before it. */
+static bool try_lock(struct locks *l, uint64_t now, const struct request *req,
+		     bool yields, struct reply *reply)
+{
+	struct request own = *req;
+
+	own.job.yields = yields;
+	locks_execute(l, &own, reply);
+	if (reply->code == 0)
+		locks_note_grant(l, req->changes[0].key, now, req);
+	return reply->code == 0;
+}
+
+/* Those who wait get the lock in their order, as long as it admits them. One
+ * who has yet to ask again is passed only if the lock is free. */
 static void pass_on(struct locks *l, struct slice name, uint64_t now)
 {
 	struct wait_queue *q = waiters_find(&l->waiters, WAIT_KEY, name);
-	bool held = locks_is_held(l, name);
+	bool yields = false;
 	struct waiter *w, *after;
 	struct reply reply;
 
 	if (q == NULL)
 		return;
-	for (w = TAILQ_FIRST(&q->waiters); w != NULL && !held; w = after) {
+	for (w = TAILQ_FIRST(&q->waiters); w != NULL && !locks_is_held(l, name);
+	     w = after) {
 		after = TAILQ_NEXT(w, next);
+		yields |= !lock_wait_is_open(w);
 		if (!lock_wait_is_open(w))
 			continue;
-		locks_execute(l, task_request(&w->task), &reply);
-		/* Its lease has not been loaded yet. */
-		if (l->loading && reply.code == KV_ECONDITION)
+		if (!try_lock(l, now, task_request(&w->task), yields, &reply) &&
+		    reply.code == KV_ECONDITION)
 			break;
-		held = reply.code == 0;
-		if (held)
-			locks_note_grant(l, name, now, w->task.req);
 		waiters_remove(&l->waiters, q, w, &reply);
+		if (l->budget == 0 && !locks_is_held(l, name)) {
+			waiters_wake_queue(&l->waiters, q);
+			break;
+		}
 	}
 	waiters_prune(&l->waiters, q);
 }
@@ -110,17 +127,49 @@ static bool is_abandoned(const struct locks *l, const struct lease *lock)
 	       holders_is_dead(l->holders, lock->flag);
 }
 
+/* On a plain directory, a request does not wait for the next probe. */
+static void expire_abandoned(struct locks *l, struct slice name, uint64_t now)
+{
+	struct lease *lock = lease_find(&l->leases, name);
+	struct buf seats = {0}, after = {0};
+
+	if (is_abandoned(l, lock))
+		expire(l, lock, now);
+	buf_append_slice(&seats, name);
+	buf_append_char(&seats, '\0');
+	while (l->budget > 0 && !buf_failed(&seats) && !buf_failed(&after) &&
+	       leases_next(&l->leases, NOBODY, buf_slice(&seats),
+			   buf_slice(&after), &lock) &&
+	       lock != NULL) {
+		buf_clear(&after);
+		buf_append_slice(&after, lock->name);
+		locks_spend(l, RUN_COST);
+		if (is_abandoned(l, lock))
+			expire(l, lock, now);
+	}
+	buf_release(&seats);
+	buf_release(&after);
+}
+
 static void lock_one(struct locks *l, uint64_t now, const struct request *req,
 		     coord_reply_fn *fn, void *arg)
 {
-	struct lease *lock = lease_find(&l->leases, req->changes[0].key);
+	const struct change *c = req->changes;
+	const struct wait_queue *q;
+	const struct waiter *first;
 	struct reply reply;
 
-	if (req->token == 0 && is_abandoned(l, lock))
-		expire(l, lock, now);
-	locks_execute(l, req, &reply);
-	if (reply.code == 0)
-		locks_note_grant(l, req->changes[0].key, now, req);
+	if (req->token == 0 && l->holders != NULL)
+		expire_abandoned(l, seat_read(c->key).lock, now);
+	q = req->token == 0 ? lock_wait_queue(&l->waiters, req) : NULL;
+	first = q != NULL ? TAILQ_FIRST(&q->waiters) : NULL;
+	if (try_lock(l, now, req,
+		     first != NULL &&
+			     !slice_eq(first->task.req->changes[0].value,
+				       c->value),
+		     &reply) &&
+	    q != NULL)
+		lock_wait_cancel(&l->waiters, req); /* its place */
 	if (reply.code != KV_ECONDITION || req->token != 0 ||
 	    !locks_begin_wait(l, now, req, false, fn, arg))
 		fn(arg, req, &reply);
@@ -130,7 +179,7 @@ static void lock_one(struct locks *l, uint64_t now, const struct request *req,
 static void note_free(struct locks *l, struct lease *lock, uint64_t now)
 {
 	lock->held = false;
-	pass_on(l, lock->name, now);
+	pass_on(l, seat_read(lock->name).lock, now);
 	locks_drop_if_idle(l, lock);
 }
 

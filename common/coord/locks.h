@@ -10,6 +10,9 @@
  * turn comes, or after wait_ms with KV_ECONDITION. Its place is kept for a
  * moment then, for the same holder to ask again.
  *
+ * A request for a shared lock (txn/lock_name.h) does not join its holders while
+ * an earlier one waits, so none waits for ever.
+ *
  * Whoever wants a job of a queue (OP_TAKE) waits in the same manner: until one
  * is free or, with KV_IF_PRESENT, until none is left.
  *

@@ -7,6 +7,7 @@
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
 #include "store/live/liveness.h"
+#include "txn/lock_name.h"
 
 /* A filter reads the values under its prefix if they are this few; or, to avoid
  * loading all keys, the second number. */
@@ -92,12 +93,39 @@ int demand_request(struct store *s, const struct request *req)
 
 /* ---- the back end of requests that are streamed ---- */
 
-bool demand_streams(const struct store *s, const struct request *req)
+/* A stream deletes no system keys; see ops/fill.h. An error counts as a fill.
+ */
+static bool may_meet_fill(struct store *s, struct slice prefix)
+{
+	struct buf states = {0};
+	struct segment *seg;
+	struct index_entry e;
+	bool found = false;
+	int r = demand_scan_prepare(s, false);
+
+	buf_append_str(&states, JOB_KEY_PREFIX);
+	buf_append_slice(&states, prefix);
+	s->demand->interrupted = true;
+	if (r == 0)
+		r = buf_failed(&states)
+			    ? KV_ENOMEM
+			    : merge_seek(&s->demand->merge, buf_slice(&states));
+	while (r >= 0 && !found &&
+	       (r = merge_next(&s->demand->merge, &seg, &e)) == 1 &&
+	       slice_has_prefix(e.key, buf_slice(&states)))
+		found = (e.flags & ITEM_TOMBSTONE) == 0 &&
+			name_ends_with(e.key, FILL_SUFFIX);
+	buf_release(&states);
+	return found || r < 0;
+}
+
+bool demand_streams(struct store *s, const struct request *req)
 {
 	if (req->op == OP_DELETE && (!req->has_range || req->nchanges != 0 ||
 				     key_has_database(req->range.to)))
 		return false;
-	return !uses_system_keys(req) && demand_can_scan(s, req->op);
+	return !uses_system_keys(req) && demand_can_scan(s, req->op) &&
+	       (req->op != OP_DELETE || !may_meet_fill(s, req->range.prefix));
 }
 
 static void do_next(struct txn *t)

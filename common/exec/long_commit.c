@@ -207,7 +207,7 @@ static bool has_lost_its_version(const struct long_txn *l)
 	size_t per_job = request_is_delayed(l->req) ? 3 : 1;
 
 	return l->req->op == OP_PUSH &&
-	       t->writes.n > per_job * l->req->nchanges &&
+	       t->writes.n > (per_job * l->req->nchanges) + l->req->nkeys &&
 	       t->version != store_version(l->x.s) + 1;
 }
 

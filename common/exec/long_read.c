@@ -137,6 +137,10 @@ static void seek(struct txn *t, const struct range *range, struct slice after)
 {
 	struct long_txn *l = long_txn_of(t);
 
+	if (t->own) {
+		txn_do_seek(t, range, after);
+		return;
+	}
 	l->all_keys = true;
 	txn_seek_in(&l->x, &l->x.keys, &l->x.pinned->view, range, after);
 }

@@ -159,6 +159,8 @@ int long_pace(struct txn *t, uint64_t units)
 {
 	const struct store_txn *x = txn_of(t);
 
+	if (t->own) /* a scan of system keys has no snapshot */
+		return 0;
 	return store_now(x->s) > x->paced_ms + STEP_MS ? coroutine_yield()
 						       : coroutine_spend(units);
 }

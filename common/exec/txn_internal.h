@@ -224,7 +224,7 @@ void txn_do_end_snapshot(struct txn *t, uint64_t id);
 [[nodiscard]] int demand_request(struct store *s, const struct request *req);
 /* Whether it is a scan, count or prefix delete that can run on the segments'
  * indexes instead, in bounded memory, with stream_txn_ops. */
-bool demand_streams(const struct store *s, const struct request *req);
+bool demand_streams(struct store *s, const struct request *req);
 
 /* ---- search_job.c ---- */
 

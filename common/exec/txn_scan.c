@@ -109,7 +109,7 @@ static void do_item(struct txn *t, struct item *item)
 
 	if (w == &x->subkeys && x->await != NULL)
 		store_hint_ahead(w);
-	if (x->await != NULL)
+	if (x->await != NULL && w->view != &live_system)
 		x->await(x, w->at, w);
 	else if (t->keys_only && w == &x->keys &&
 		 item_from_index(x, w->at, item))

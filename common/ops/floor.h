@@ -17,7 +17,6 @@
 #include "txn/typed.h"
 
 #define FLOOR_SPARE_KEY KEY_SYSTEM_PREFIX "spare-floor"
-#define LOCK_KEY_PREFIX KEY_SYSTEM_PREFIX "lock:"
 
 /* The lowest floor of any store, assumed for dumps and servers that report
  * none: three years of 10,000 writes a second. */

@@ -57,7 +57,7 @@ uint64_t job_backoff_ms(struct slice holder, uint64_t n)
 	return (uint64_t)MIN(ms, max);
 }
 
-static struct slice state_key(struct txn *t, struct slice name)
+struct slice job_state_key(struct txn *t, struct slice name)
 {
 	size_t len = sizeof(JOB_KEY_PREFIX) - 1;
 	char *key = txn_alloc(t, len + name.len);
@@ -90,7 +90,7 @@ bool job_state_read(struct txn *t, struct slice name, struct job_state *s)
 {
 	struct txn_access before = txn_unrestrict(t, true);
 	struct item item;
-	bool found = txn_get(t, state_key(t, name), &item);
+	bool found = txn_get(t, job_state_key(t, name), &item);
 	const char *p;
 
 	txn_restrict(t, before);
@@ -131,7 +131,7 @@ int job_state_write(struct txn *t, struct slice name, const struct job_state *s)
 			 (has_result ? RESULT_HEADER_BYTES + s->result.len : 0);
 	char *p = txn_alloc(t, dead_at + s->dead.len);
 	struct change change = {
-		.key = state_key(t, name),
+		.key = job_state_key(t, name),
 		.value = slice_of(p, dead_at + s->dead.len),
 	};
 
@@ -159,7 +159,8 @@ int job_state_write(struct txn *t, struct slice name, const struct job_state *s)
 
 int job_states_create(struct txn *t, const struct change *jobs, size_t n)
 {
-	char *p = txn_alloc(t, HEADER_BYTES);
+	char *p = t->version_slot != NULL ? t->version_slot
+					  : txn_alloc(t, HEADER_BYTES);
 	int r = 0;
 
 	if (p == NULL)
@@ -168,7 +169,7 @@ int job_states_create(struct txn *t, const struct change *jobs, size_t n)
 	put_le64(p, t->version);
 	t->version_slot = p;
 	for (size_t i = 0; r == 0 && i < n; i++) {
-		struct change change = {.key = state_key(t, jobs[i].key),
+		struct change change = {.key = job_state_key(t, jobs[i].key),
 					.value = slice_of(p, HEADER_BYTES)};
 
 		r = store(t, &change, true);
@@ -180,7 +181,7 @@ int job_states_create(struct txn *t, const struct change *jobs, size_t n)
 int job_state_delete(struct txn *t, struct slice name)
 {
 	struct change change = {
-		.key = state_key(t, name),
+		.key = job_state_key(t, name),
 		.kind = CHANGE_DELETE,
 	};
 

@@ -46,6 +46,14 @@ struct job_state {
 /* The backoff after failure number `n`, which doubles each time. */
 uint64_t job_backoff_ms(struct slice holder, uint64_t n);
 
+/* Empty, with txn.failed, if there is no memory. */
+struct slice job_state_key(struct txn *t, struct slice name);
+
+static inline bool job_state_marks_letter(const struct job_state *s)
+{
+	return s->attempts == 0 && s->last != JOB_RELEASED;
+}
+
 /* False: there is none, and *s is zeroed. */
 bool job_state_read(struct txn *t, struct slice name, struct job_state *s);
 int job_state_write(struct txn *t, struct slice name,
@@ -110,5 +118,8 @@ int job_check_idle(struct txn *t, struct slice name, bool is_prefix);
 /* OP_LOCKS with JOB_LIST, JOB_NAMES, JOB_RESULTS or JOB_DEATHS. kv-protocol(7)
  * describes the values. */
 int job_list(struct txn *t, const struct request *req, struct reply *reply);
+
+/* job_census.c: OP_LOCKS with JOB_CENSUS. KV_EPERM. */
+int job_census(struct txn *t, const struct request *req, struct reply *reply);
 
 #endif

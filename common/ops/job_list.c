@@ -83,7 +83,8 @@ static int collect(struct names *names, const char *space,
 static const char *state_name(const struct job_state *s, enum job_match match,
 			      const struct lock_facts *lock)
 {
-	if (lock != NULL && lock->holder.len != 0 && !s->running)
+	if (lock != NULL && lock->holder.len != 0 &&
+	    (!s->running || s->attempts == 0))
 		return "held";
 	if (lock != NULL && lock->holder.len == 0 && s->version == 0)
 		return "hold";

@@ -5,6 +5,7 @@
 
 #include "base/algo/json_grammar.h"
 #include "base/algo/json_string.h"
+#include "base/number.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -58,7 +59,7 @@ static void write_attempt(struct buf *out, const struct job_result *result)
 	write_text(out, "host", host);
 }
 
-/* The output comes last, so that job_result_succeeded() need not read it. */
+/* The output comes last, so that job_result_read() need not read it. */
 void job_result_write(struct buf *out, const struct job_result *result)
 {
 	buf_append_str(out, "{\"key\":");
@@ -104,13 +105,14 @@ static uint64_t read_hex(const char *digits)
 	return strtoull(text, NULL, 16);
 }
 
-enum member { KEY, JOB, DIGEST, STATUS, MEMBERS };
+enum member { KEY, JOB, DIGEST, STATUS, DIED, MEMBERS };
 
 /* Finds the values of these members, as they are written. */
 static void find_members(struct slice record, struct slice found[MEMBERS])
 {
 	static const char *const names[MEMBERS] = {
-		"\"key\"", "\"job\"", "\"job_xxh128\"", "\"status\""};
+		"\"key\"", "\"job\"", "\"job_xxh128\"", "\"status\"",
+		"\"worker_died\""};
 	const char *end = record.data + record.len;
 	const char *at = json_skip_space(record.data, end);
 
@@ -128,7 +130,8 @@ static void find_members(struct slice record, struct slice found[MEMBERS])
 				found[i] =
 					slice_of(value, (size_t)(at - value));
 		if (found[KEY].len != 0 && found[JOB].len != 0 &&
-		    found[STATUS].len != 0)
+		    found[STATUS].len != 0 &&
+		    (*found[STATUS].data == '0' || found[DIED].len != 0))
 			return;
 		at = json_skip_space(at, end);
 	}
@@ -150,23 +153,27 @@ bool job_results_share_key(struct slice a, struct slice b)
 	return is_string(of_a[KEY]) && slice_eq(of_a[KEY], of_b[KEY]);
 }
 
-bool job_result_succeeded(struct slice value, struct job_success *success)
+bool job_result_read(struct slice value, struct job_summary *summary)
 {
 	struct slice found[MEMBERS] = {0};
+	int64_t status;
 
 	if (value.len != 0)
 		find_members(value, found);
 	if (!is_string(found[KEY]) || !is_string(found[JOB]) ||
-	    !slice_eq(found[STATUS], slice_str("0")))
+	    found[STATUS].len == 0 || !int_from_text(found[STATUS], &status) ||
+	    status < 0 || status > UINT8_MAX)
 		return false;
-	success->key = decode(found[KEY], &success->key_text);
+	summary->status = (unsigned)status;
+	summary->worker_died = slice_eq(found[DIED], slice_str("true"));
+	summary->key = decode(found[KEY], &summary->key_text);
 	if (found[DIGEST].len == 2 * HALF_DIGITS + 2) {
-		success->digest.high64 = read_hex(found[DIGEST].data + 1);
-		success->digest.low64 =
+		summary->digest.high64 = read_hex(found[DIGEST].data + 1);
+		summary->digest.low64 =
 			read_hex(found[DIGEST].data + 1 + HALF_DIGITS);
 	} else {
-		success->digest =
-			job_digest(decode(found[JOB], &success->job_text));
+		summary->digest =
+			job_digest(decode(found[JOB], &summary->job_text));
 	}
 	return true;
 }

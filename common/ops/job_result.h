@@ -37,14 +37,16 @@ static inline XXH128_hash_t job_digest(struct slice job)
 /* Whether both values are results of jobs with one key. */
 bool job_results_share_key(struct slice a, struct slice b);
 
-struct job_success {
+struct job_summary {
 	struct slice key;
 	XXH128_hash_t digest;
+	unsigned status;
+	bool worker_died;
 	struct buf key_text, job_text; /* the caller releases these */
 };
 
-/* Whether `value` is the result of a job that succeeded. success->key is then
- * valid as long as `value`, and until the next call. Check buf_failed(). */
-bool job_result_succeeded(struct slice value, struct job_success *success);
+/* False if `value` is no result. Otherwise summary->key is valid as long as
+ * `value`, and until the next call. Check buf_failed(). */
+bool job_result_read(struct slice value, struct job_summary *summary);
 
 #endif

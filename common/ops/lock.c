@@ -9,6 +9,8 @@
  * decides requests counts it (coord/locks.h), so that a renewal writes
  * nothing, except in Ceph (txn_renew()).
  *
+ * A shared lock has one such key for each holder; see seats.h.
+ *
  * A queue is the keys below a prefix that txn/name.h takes for jobs. A worker
  * locks the name of the first that is not locked. A job that failed or is
  * delayed is locked with nobody as the holder; job.h has its attempts. A take
@@ -23,9 +25,11 @@
 #include "base/algo/coroutine.h"
 #include "base/err.h"
 #include "base/number.h"
+#include "ops/fill.h"
 #include "ops/floor.h"
 #include "ops/job.h"
 #include "ops/ops.h"
+#include "ops/seats.h"
 #include "txn/range.h"
 #include "txn/strings.h"
 
@@ -227,9 +231,39 @@ static int grant(struct txn *t, struct slice key, const struct request *req,
 				   req->ttl_ms);
 }
 
+/* Whether the holders of the lock admit one more. `key` is the new one's. */
+static int admit(struct txn *t, const struct request *req, struct slice key)
+{
+	const struct seat seat = seat_read(req->changes[0].key);
+	const struct slice lock =
+		slice_of(key.data, PREFIX_LEN + seat.lock.len);
+	char text[KEY_TEXT_MAX];
+	struct lock_facts held;
+	struct occupancy o = {};
+	int r;
+
+	o.is_full = seat.slots != 1 && get_lock(t, lock, &o.first);
+	r = o.is_full || t->failed != 0 ? t->failed
+					: seats_count(t, lock, seat.slots, &o);
+	if (r != 0 || !(o.is_full || (o.is_taken && req->job.yields)))
+		return r;
+	if (!o.is_full)
+		return err_set(KV_ECONDITION,
+			       "'%s' is held, and others are waiting for it",
+			       key_text(seat.lock, text));
+	if (o.first.damaged)
+		return err_set(KV_ECONDITION,
+			       "'%s' has a holder whose record is damaged; see "
+			       "kv-troubleshooting(7)",
+			       key_text(seat.lock, text));
+	held = lock_read(o.first.value);
+	return refuse_held(t, seat.lock, &held);
+}
+
 int op_lock(struct txn *t, const struct request *req, struct reply *reply)
 {
 	const struct change *c = req->changes;
+	const struct slice name = seat_read(c->key).lock;
 	char text[KEY_TEXT_MAX];
 	struct lock_facts held;
 	struct item item;
@@ -252,9 +286,11 @@ int op_lock(struct txn *t, const struct request *req, struct reply *reply)
 		return err_cause_set(
 			CAUSE_LOCK_LOST, KV_ECONDITION,
 			"'%s' is no longer held under fencing token %" PRIu64,
-			key_text(c->key, text), req->token);
-	return found ? refuse_held(t, c->key, &held)
-		     : grant(t, key, req, reply);
+			key_text(name, text), req->token);
+	r = found ? refuse_held(t, name, &held) : admit(t, req, key);
+	if (r == 0)
+		r = grant(t, key, req, reply);
+	return r != 0 ? r : fill_begin(t, name);
 }
 
 /* The job that was locked under this name is done. If somebody has set its key
@@ -411,7 +447,7 @@ static int end_hold(struct txn *t, const struct request *req, struct slice key,
 		return t->failed;
 	held = lock_read(lock.value);
 	if (held.holder.len != 0 || job_state_read(t, name, &job))
-		return refuse_held(t, name, &held);
+		return refuse_held(t, seat_read(name).lock, &held);
 	reply->count = 1;
 	return t->failed != 0 ? t->failed : txn_delete(t, key);
 }
@@ -694,6 +730,40 @@ int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 	return r;
 }
 
+/* Whether the change edits a job that still waits for its delay. */
+static bool edits_delayed_job(struct txn *t, const struct change *c,
+			      struct slice *key, struct lock_facts *delay)
+{
+	struct job_state s;
+	struct item lock;
+
+	if (c->kind != CHANGE_SET || c->condition != KV_IF_VERSION ||
+	    c->key.len > LOCK_NAME_MAX || !job_state_read(t, c->key, &s) ||
+	    s.version != c->if_version || s.attempts != 0 ||
+	    enter(t, c->key, key) != 0 || !txn_get(t, *key, &lock))
+		return false;
+	*delay = lock_read(lock.value);
+	return delay->holder.len == 0 && lock.version == s.version;
+}
+
+int op_keep_delay(struct txn *t, const struct change *c)
+{
+	const struct txn_access before = {t->rights, t->own};
+	struct lock_facts delay;
+	struct slice key;
+	int r = 0;
+
+	if (edits_delayed_job(t, c, &key, &delay)) {
+		r = write_lock(t, key, delay.holder, delay.since_ms,
+			       delay.ttl_ms);
+		if (r == 0)
+			r = job_states_create(t, c, 1);
+	}
+	txn_restrict(t, before);
+	(void)pass_damage(t, true);
+	return r != 0 ? r : t->failed;
+}
+
 /* Counts an attempt, unless the take is a repeated one. A job that could not be
  * moved after its last attempt is not handed out: reply.nitems becomes 0. Under
  * a new limit, a job gets one more attempt, so that a worker reports its end.
@@ -836,6 +906,8 @@ int op_locks(struct txn *t, const struct request *req, struct reply *reply)
 	struct range range = {0};
 	int r;
 
+	if (req->job.action == JOB_CENSUS)
+		return job_census(t, req, reply);
 	if (req->job.action != JOB_PLAIN)
 		return job_list(t, req, reply);
 	reply->count = txn_now(t);
@@ -859,6 +931,9 @@ int op_check_lock(struct txn *t, struct slice name, uint64_t token)
 		r = enter(t, name, &key);
 	if (r == 0)
 		holds = get_lock(t, key, &item) && item.version == token;
+	if (r == 0 && t->failed == 0)
+		r = holds ? fill_check(t, name)
+			  : seats_have_token(t, key, token, &holds);
 	t->own = false;
 	t->rights = rights;
 	if (r != 0 || t->failed != 0)

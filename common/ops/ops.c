@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/number.h"
+#include "ops/fill.h"
 #include "ops/floor.h"
 #include "ops/job.h"
 #include "ops/parts.h"
@@ -139,6 +140,8 @@ static int set(struct txn *t, const struct request *req, struct reply *reply)
 	int r = check_only(t, req);
 
 	reply->count = 1;
+	if (r == 0 && req->changes->condition == KV_IF_VERSION)
+		r = op_keep_delay(t, req->changes);
 	return r != 0 ? r : txn_change(t, req->changes, 1);
 }
 
@@ -158,6 +161,24 @@ static int check_all(struct txn *t, const struct request *req,
 		snprintf(name, sizeof(name), "'%s'", key_text(c->key, text));
 		reply->count = i;
 		r = check_condition(t, c, name);
+	}
+	return r;
+}
+
+/* What a bulk write does to system keys. */
+static int note_changes(struct txn *t, const struct request *req)
+{
+	int r = 0;
+
+	for (size_t i = 0; i < req->nchanges && r == 0; i++) {
+		const struct change *c = &req->changes[i];
+
+		if (c->kind == CHANGE_DELETE)
+			r = fill_invalidate(t, c->key);
+		else if (c->condition == KV_IF_VERSION)
+			r = op_keep_delay(t, c);
+		if (r == 0 && (i % 64 == 0 || c->kind == CHANGE_DELETE))
+			r = coroutine_spend(1);
 	}
 	return r;
 }
@@ -189,7 +210,7 @@ static int bulk_set(struct txn *t, const struct request *req,
 		while (c != end && c->kind == CHANGE_NOTHING)
 			c++;
 	}
-	return r;
+	return r != 0 ? r : note_changes(t, req);
 }
 
 int op_delete(struct txn *t, struct slice key, uint64_t *deleted)
@@ -202,11 +223,9 @@ int op_delete(struct txn *t, struct slice key, uint64_t *deleted)
 	t->only_tells = true;
 	found = is_there(t, key, &item);
 	t->only_tells = false;
-	if (!found)
-		return t->failed;
-	r = txn_delete(t, key);
-	*deleted += r == 0;
-	return r;
+	r = found ? txn_delete(t, key) : t->failed;
+	*deleted += found && r == 0;
+	return r != 0 ? r : fill_invalidate(t, key);
 }
 
 static int del(struct txn *t, const struct request *req, struct reply *reply)
@@ -328,8 +347,9 @@ static int delete_range(struct deletions d, const struct range *range,
 
 	all.to_write = true;
 	d.max = txn_count(t, &all);
-	if (t->failed != 0 || d.max == 0)
-		return t->failed;
+	r = t->failed != 0 ? t->failed : fill_invalidate_range(t, range);
+	if (r != 0 || d.max == 0)
+		return r;
 	*deleted = d.max;
 	if ((d.kept == d.kept_end && txn_delete_prefix(t, &all, d.max)) ||
 	    t->failed != 0)

@@ -141,6 +141,10 @@ static inline uint64_t op_delay_left_ms(const struct change *job,
 int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 		  uint64_t delay_ms, struct reply *reply);
 
+/* A write that depends on the version of a delayed job edits it, so the delay
+ * goes on. Any other makes a new job. */
+int op_keep_delay(struct txn *t, const struct change *c);
+
 /* ---- push.c, scan.c, search.c, info.c: for the table ---- */
 
 /* KV_ETOOBIG if no mode can store n jobs in one push. */

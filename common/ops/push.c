@@ -109,6 +109,7 @@ static bool is_nested(struct slice prefix, struct slice name,
 		return false;
 	return memcmp(name.data + queue.len, serial, SERIAL_DIGITS) <= 0 &&
 	       slice_cmp(queue, slice_str(serial)) > 0 &&
+	       name_has_word(queue) &&
 	       (ends_with_separator(queue) || !ends_with_separator(prefix));
 }
 
@@ -195,6 +196,22 @@ static int restore_jobs(struct txn *t, const struct request *req,
 				      DELAY_UNTIL_DUE, reply);
 }
 
+/* The caller has listed these keys, so they are deleted without a lookup. */
+static int delete_replaced(struct txn *t, const struct request *req)
+{
+	int r = 0;
+
+	txn_restrict(t, (struct txn_access){.rights = req->rights});
+	for (size_t i = 0; r == 0 && i < req->nkeys; i++) {
+		r = slice_has_prefix(req->keys[i], req->changes->key)
+			    ? err_set(KV_EDATA, "a push cannot delete keys "
+						"with its own prefix")
+			    : txn_delete(t, req->keys[i]);
+		(void)coroutine_spend(1);
+	}
+	return r;
+}
+
 int op_push(struct txn *t, const struct request *req, struct reply *reply)
 {
 	const struct change *c = req->changes;
@@ -239,5 +256,5 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 	r = txn_change(t, jobs, n);
 	if (r == 0 && req->delay_ms != 0)
 		r = op_delay_jobs(t, jobs, n, req->delay_ms, reply);
-	return r;
+	return r != 0 ? r : delete_replaced(t, req);
 }

@@ -25,6 +25,7 @@
  *	11	FRAME_HEALTH has a state, and a forwarded error its cause; a
  *		leader sends FRAME_SURVIVOR to learners; FRAME_CRAMPED; a job's
  *		state may name a result
+ *	12	locks may be shared; a push may put jobs first
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -32,7 +33,8 @@
 #include "peer/members.h"
 
 #define PROTOCOL_LOWEST 11u
-#define PROTOCOL_HIGHEST 11u
+#define PROTOCOL_SHARING 12u
+#define PROTOCOL_HIGHEST 12u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

@@ -26,15 +26,16 @@
 
 /* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h), typed
  * items, items with vectors, and commit times. Format 4 adds consumer groups,
- * chunked strings and compression, and format 5 job states that name a result.
- * A store gets a format with the first item that needs it, and may have
- * segments of each. */
+ * chunked strings and compression, format 5 job states that name a result, and
+ * format 6 the seats of shared locks. A store gets a format with the first item
+ * that needs it, and may have segments of each. */
 #define FORMAT_2 2u
 #define FORMAT_3 3u
 #define FORMAT_4 4u
 #define FORMAT_5 5u
+#define FORMAT_6 6u
 #define FORMAT_DEFAULT FORMAT_3
-#define FORMAT_VERSION FORMAT_5
+#define FORMAT_VERSION FORMAT_6
 
 #define SEGMENT_HEADER_AT 0u
 #define SEGMENT_SEAL_AT 512u

@@ -4,13 +4,14 @@
 #include "txn/capability.h"
 
 #include "base/err.h"
+#include "txn/lock_name.h"
 
 int capability_check(const struct capabilities *c, enum capability which)
 {
 	if (c == NULL)
 		return 0;
 	if (c->refusal[which] == NULL &&
-	    (which == CAN_QUEUE || which == CAN_FENCE))
+	    (which == CAN_SHARE || which == CAN_QUEUE || which == CAN_FENCE))
 		which = CAN_LOCK;
 	return c->refusal[which] == NULL
 		       ? 0
@@ -28,7 +29,13 @@ static int check_op(const struct capabilities *c, const struct request *req)
 {
 	switch (req->op) {
 	case OP_LOCK:
+		return capability_check(c, name_is_seat(req->changes[0].key)
+						   ? CAN_SHARE
+						   : CAN_LOCK);
 	case OP_LOCKS:
+		return capability_check(c, req->job.action == JOB_CENSUS
+						   ? CAN_QUEUE
+						   : CAN_LOCK);
 	case OP_FLOOR:
 	case OP_RAISE_FLOOR:
 		return capability_check(c, CAN_LOCK);

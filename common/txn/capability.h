@@ -11,6 +11,7 @@
 
 enum capability {
 	CAN_LOCK,	 /* locks and the token floor */
+	CAN_SHARE,	 /* locks with several holders */
 	CAN_QUEUE,	 /* job queues; requires CAN_LOCK */
 	CAN_FENCE,	 /* fenced writes; requires CAN_LOCK */
 	CAN_TOUCH,	 /* change a TTL without the value */

@@ -78,7 +78,7 @@ static void copy_slices(struct copier *c, struct clone *clone)
 	}
 	if (req->op == OP_SCAN)
 		copy_bytes(c, &req->separators);
-	if (req->op == OP_TAKE) {
+	if (req->op == OP_TAKE || req->op == OP_LOCKS) {
 		copy_bytes(c, &req->job.dead);
 		copy_bytes(c, &req->job.results);
 	}

@@ -32,12 +32,22 @@ size_t name_trailing_digits(struct slice s)
 	return n;
 }
 
+/* Whether the text begins with a letter, a mark or a number, of *len bytes. */
+static bool is_word_character(struct slice text, size_t *len)
+{
+	utf8proc_int32_t c;
+	const utf8proc_ssize_t n = utf8proc_iterate(
+		(const uint8_t *)text.data, (utf8proc_ssize_t)text.len, &c);
+
+	*len = n > 0 ? (size_t)n : 1;
+	return n > 0 && utf8proc_category(c) >= UTF8PROC_CATEGORY_LU &&
+	       utf8proc_category(c) <= UTF8PROC_CATEGORY_NO;
+}
+
 bool name_is_bare(struct slice name)
 {
 	const uint8_t *bytes = (const uint8_t *)name.data;
-	utf8proc_category_t category;
-	utf8proc_int32_t c;
-	size_t at;
+	size_t at, len;
 
 	if (name.len == 0)
 		return false;
@@ -46,12 +56,16 @@ bool name_is_bare(struct slice name)
 		return isalnum(bytes[at]) != 0;
 	while (at > 0 && (bytes[at] & 0xc0) == 0x80)
 		at--;
-	if (utf8proc_iterate(bytes + at, (utf8proc_ssize_t)(name.len - at),
-			     &c) != (utf8proc_ssize_t)(name.len - at))
-		return false;
-	category = utf8proc_category(c); /* letters, marks, then numbers */
-	return category >= UTF8PROC_CATEGORY_LU &&
-	       category <= UTF8PROC_CATEGORY_NO;
+	return is_word_character(slice_from(name, at), &len) &&
+	       len == name.len - at;
+}
+
+bool name_has_word(struct slice name)
+{
+	for (size_t len; name.len != 0; name = slice_from(name, len))
+		if (is_word_character(name, &len))
+			return true;
+	return false;
 }
 
 static struct slice without_dead_serials(struct slice s)
@@ -90,18 +104,22 @@ static bool is_issued(const char digits[SERIAL_DIGITS], uint64_t issued)
 	return n <= issued;
 }
 
-bool name_covers(struct slice name, struct slice key, uint64_t issued)
+/* `rest` is what follows the name in a key. */
+static bool covers(struct slice name, struct slice rest, uint64_t issued)
 {
-	struct slice rest;
-
-	assert(slice_has_prefix(key, name));
 	if (!name_is_bare(name))
 		return true;
-	rest = without_dead_serials(slice_from(key, name.len));
+	rest = without_dead_serials(rest);
 	return without_serials(rest).len == 0 ||
 	       (name_trailing_digits(rest) == rest.len &&
 		(rest.len < SERIAL_DIGITS ||
 		 !is_issued(rest.data + rest.len - SERIAL_DIGITS, issued)));
+}
+
+bool name_covers(struct slice name, struct slice key, uint64_t issued)
+{
+	assert(slice_has_prefix(key, name));
+	return covers(name, slice_from(key, name.len), issued);
 }
 
 bool name_owns(struct slice name, struct slice key)
@@ -127,16 +145,34 @@ static bool is_nested(struct slice queue, struct slice rest, uint64_t issued)
 		job = rest; /* the dot was a separator */
 	stem = without_serials(job);
 	serial = job.data + job.len - name_trailing_digits(job);
-	return stem.len != 0 && stem.len != job.len && !name_is_bare(stem) &&
+	return stem.len != job.len && name_has_word(stem) &&
+	       !name_is_bare(stem) &&
 	       (last_byte(stem) == last_byte(queue) || *serial == '0') &&
 	       is_issued(serial, issued);
 }
 
+static bool has_job(struct slice queue, struct slice rest, uint64_t issued)
+{
+	return name_is_bare(queue) || queue.len == 0
+		       ? covers(queue, rest, issued)
+		       : !is_nested(queue, rest, issued);
+}
+
 bool name_has_job(struct slice queue, struct slice key, uint64_t issued)
 {
-	if (name_is_bare(queue) || queue.len == 0)
-		return name_covers(queue, key, issued);
-	return !is_nested(queue, slice_from(key, queue.len), issued);
+	assert(slice_has_prefix(key, queue));
+	return has_job(queue, slice_from(key, queue.len), issued);
+}
+
+enum letter name_letter(const struct queue_names *q, struct slice key)
+{
+	const struct slice rest = slice_from(key, q->dead.len);
+	const bool is_own = has_job(q->prefix, rest, q->issued);
+
+	assert(slice_has_prefix(key, q->dead));
+	if (covers(q->dead, rest, q->issued))
+		return is_own || q->nested ? LETTER_YES : LETTER_NO;
+	return is_own ? LETTER_IF_MARKED : LETTER_NO;
 }
 
 struct slice name_foreign_range(struct slice queue, struct slice key)

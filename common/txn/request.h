@@ -30,7 +30,7 @@ enum op {
 	OP_ADD,	     /* changes[0] without a value, by */
 	OP_APPEND,   /* changes[0] */
 	OP_PUSH,   /* changes[0..nchanges), each with the queue's prefix as its
-		      key; delay_ms */
+		      key; delay_ms, is_first; it also deletes keys[0..nkeys) */
 	OP_TOUCH,  /* changes[0] without a value */
 	OP_SCAN,   /* range, cursor */
 	OP_COUNT,  /* range */
@@ -278,19 +278,22 @@ enum job_end {
 };
 
 /* Variants of the lock operations. The protocol has JOB_LIST, JOB_RESULTS,
- * JOB_DEATHS and JOB_END_HOLD. */
+ * JOB_DEATHS, JOB_CENSUS and JOB_END_HOLD. */
 enum job_action {
 	JOB_PLAIN,
 	JOB_LIST,    /* OP_LOCKS: locks and jobs, with their states */
 	JOB_NAMES,   /* OP_LOCKS: the names of the jobs that have state */
 	JOB_RESULTS, /* OP_LOCKS: those, each with the key of its result */
 	JOB_DEATHS,  /* OP_LOCKS: dead letters whose worker died */
+	JOB_CENSUS,  /* OP_LOCKS: one job of a queue, or else one dead letter */
 	JOB_PEEK,    /* OP_TAKE: pass locked jobs, and take none */
 	JOB_PURGE,   /* OP_UNLOCK: only delete the job's state if it is stale */
 	JOB_END_HOLD, /* OP_UNLOCK: only if the lock is a hold */
 };
 
 #define JOB_TRIES_MAX 1000000000u
+
+#define LOCK_KEY_PREFIX KEY_SYSTEM_PREFIX "lock:"
 
 /* The store has to recognise a job's state that names a result, which needs
  * format 5. It has this bit in the 32-bit field at JOB_QUEUE_LEN_AT. */
@@ -311,7 +314,8 @@ struct job_options {
 	uint8_t status;
 	bool nested; /* every key with the prefix is a job; see txn/name.h */
 	/* Set by the coordinator: */
-	bool stays;	  /* the move has failed: back off instead */
+	bool yields; /* lock: others wait before it, so it may join no holder */
+	bool stays;  /* the move has failed: back off instead */
 	bool lenient;	  /* it met damage that does not heal; see ops/lock.c */
 	bool found_dead;  /* it may have died as soon as it had the lock */
 	bool unconfirmed; /* its holder may never have received the job */
@@ -368,8 +372,11 @@ struct request {
 			bool wants_times; /* reply.committed_ms */
 			uint64_t goal;
 		};
-		uint64_t delay_ms; /* OP_PUSH: until the job may be taken */
-		struct {	   /* OP_LOCK, OP_UNLOCK, OP_TAKE, OP_LOCKS */
+		struct {		   /* OP_PUSH */
+			uint64_t delay_ms; /* until the job may be taken */
+			bool is_first;	   /* the prefix ends with FIRST_MARK */
+		};
+		struct { /* OP_LOCK, OP_UNLOCK, OP_TAKE, OP_LOCKS */
 			uint64_t ttl_ms, wait_ms;
 			struct job_options job;
 		};

@@ -92,6 +92,7 @@ struct txn_cursor_ops {
 /* A back end. None of these sees the transaction's own changes. */
 struct txn_ops {
 	const struct capabilities *capabilities;
+	bool has_tags; /* a write is limited to one hash tag */
 	bool (*get)(struct txn *t, struct slice key, struct item *item);
 	uint64_t (*mark)(struct txn *t, struct slice key);
 	/* Sets txn.cursor to the range's first key after `after`. */

@@ -155,3 +155,30 @@ add_older() {
 		"$OLDER/build/kv-serve" --check
 	done
 }
+
+@test "a cluster refuses shared locks and jobs put first until its last node is upgraded" {
+	plan_cluster 3
+	start_node n1
+	for node in n2 n3; do start_older $node; done
+	await_cluster
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	for leader in n2 n1; do
+		eventually kv-cluster transfer $leader
+		run ! kv-lock -t 60 --slots 2 name touch ran
+		run ! kv-queue add -t 60 --first q: urgent
+		[ ! -e ran ]
+		run -1 kv-queue list q:
+		seq 3 | kv-queue run -t 60 "$leader:" true
+		kv-set "$leader:bad" x
+		run -1 kv-queue work -t 60 --tries 1 "$leader:" false
+		run -1 kv-queue wait -t 60 "$leader:"
+		assert_output --partial '1 job was given up'
+	done
+	for node in n2 n3; do
+		stop_node $node
+		start_node $node
+		await_cluster
+	done
+	eventually kv-lock --slots 2 name kv-lock -n --slots 2 name true
+	kv-queue add --first q: urgent
+}

@@ -8,6 +8,9 @@
  * job, each had it after the other, and wrote nothing under its token once the
  * next one had his; a job was held until it was done, and by nobody after that.
  *
+ * One of the locks is also shared. It never has more holders than any of them
+ * tolerates.
+ *
  * Jobs are also delayed, fail, and lose their workers. Whichever node leads,
  * their attempts only grow, none is taken during its delay or backoff or after
  * LIMIT failures, and one that has left the queue unfinished is among the dead
@@ -21,7 +24,9 @@
 #include "base/err.h"
 #include "check/sim/sim_impl.h"
 #include "coord/primary/primary_heal.h"
+#include "txn/lock_name.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +34,7 @@
 
 #define WORKERS 3u
 #define LOCKS 2u
+#define SHARED "l1"
 #define QUEUE "j"
 #define DEAD "i"    /* as long as QUEUE */
 #define RESULTS "h" /* likewise */
@@ -67,6 +73,7 @@ struct hold {
 	uint64_t from_us, until_us; /* in true time */
 	uint64_t written;	    /* the version of its last write */
 	uint64_t attempt;
+	unsigned slots;
 	uint64_t next_try_us; /* the job is not to be taken before */
 	unsigned failures;    /* that the server has acknowledged */
 	bool moved;	      /* the server has reported the job as dead */
@@ -107,6 +114,18 @@ struct sim_locks {
 static struct hold *hold_of(const struct sim_run *run, const struct worker *w)
 {
 	return &run->load.locks->holds[w->has - 1];
+}
+
+/* How many holders it tolerates. That follows from its name, as its seat does.
+ */
+static unsigned slots_of(const struct worker *w)
+{
+	static const unsigned choices[] = {1, 2, 2, 2, SLOTS_ANY};
+
+	return w->queues || strcmp(w->name, SHARED) != 0
+		       ? 1
+		       : choices[(size_t)w->holder[strlen(w->holder) - 1] %
+				 countof(choices)];
 }
 
 /* What is left of its time. */
@@ -250,7 +269,9 @@ static void fill(struct sim_run *run, const struct worker *w,
 
 static void ask(struct sim_run *run, struct worker *w)
 {
-	struct change c = {.key = slice_str(w->name),
+	const struct seat seat = {slice_str(w->name), slots_of(w)};
+	char room[SIM_NAME_MAX + SEAT_SUFFIX_BYTES];
+	struct change c = {.key = seat_name(seat, slice_str(w->holder), room),
 			   .value = slice_str(w->holder)};
 	struct request req = {.changes = &c, .nchanges = 1};
 	unsigned node = sim_any_node(run);
@@ -299,6 +320,7 @@ static void take(struct sim_run *run, struct worker *w)
 	h = note(run, slice_str(w->name));
 	h->token = w->queues ? op->token : op->version;
 	h->until_us = w->asked_us + w->lasts_us;
+	h->slots = slots_of(w);
 	h->attempt = w->queues ? op->count + 1 : 0;
 	h->dead = w->queues && w->takes_dead;
 	if (h->dead) /* it is judged with the job that it was */
@@ -556,10 +578,32 @@ static void compare(struct sim_run *run, const struct hold *a, struct hold *b)
 	b->next_try_us = MAX(b->next_try_us, a->next_try_us);
 }
 
+/* The holds from `first` on have got the shared lock before `b`. */
+static void count_holders(struct sim_run *run, const struct hold *first,
+			  const struct hold *b)
+{
+	unsigned holders = 1, tolerated = b->slots;
+
+	for (const struct hold *a = first; a != b; a++)
+		if (a->until_us > b->from_us || a->written > b->token ||
+		    a->token == b->token) {
+			holders++;
+			tolerated = MIN(tolerated,
+					a->token != b->token ? a->slots : 1);
+		}
+	if (holders > tolerated)
+		sim_break(
+			run->net,
+			"'%s' had %u holders when it was granted under fencing "
+			"token %llu, and one of them tolerates %u",
+			b->name, holders, (unsigned long long)b->token,
+			tolerated);
+}
+
 void sim_locks_judge(struct sim_run *run)
 {
 	struct sim_locks *l = run->load.locks;
-	struct hold *h;
+	struct hold *h, *shared = NULL;
 
 	if (l->nholds == 0)
 		return;
@@ -568,7 +612,11 @@ void sim_locks_judge(struct sim_run *run)
 		bool last = h + 1 == l->holds + l->nholds ||
 			    strcmp(h->name, h[1].name) != 0;
 
-		if (!last)
+		if (shared == NULL && strcmp(h->name, SHARED) == 0)
+			shared = h;
+		if (strcmp(h->name, SHARED) == 0)
+			count_holders(run, shared, h);
+		else if (!last)
 			compare(run, h, h + 1);
 		else if (h->pushed && !h->ended)
 			sim_break(run->net, "the job '%s' was lost", h->name);

@@ -20,6 +20,9 @@
 /* These also occur in URLs, so they count only after -c. */
 #define SHELL_OPERATORS ";|&<>$"
 
+/* A path with a space has none of these. */
+#define SCRIPT_MARKS "\n'\"`()" SHELL_OPERATORS
+
 #define OUR_PLACEHOLDERS "\\{(\\.|/|/\\.)?\\}"
 /* Those of GNU parallel, but not a shell's ${#} or a regular expression's a{1}
  * and -{2}. */
@@ -32,6 +35,8 @@
 #define OWN_BRACES                                             \
 	FIND_EXEC "|(^| )-[[:alnum:]]*I *['\"]?\\{\\}.*\\{\\}" \
 		  "|xargs (-[^ ]* )*(-i|--replace)"
+/* As in a script of jq, Python or JavaScript. */
+#define EMPTY_OBJECT "(= |: ?|// ?|, |\\) ?)\\{\\}|\\{\\}['\"]\\.format"
 #define URL "^[[:alpha:]]+://"
 #define SCRIPT_OPTION "^(-[[:alpha:]]*c[eux]*|--command)$"
 #define PARAMETER_LOOP "(^|[; ])for [[:alnum:]_]+ *(;|do )"
@@ -160,7 +165,7 @@ static bool is_shell(const char *word)
 enum word_role { WORD_PLAIN, WORD_AFTER_C, WORD_SHELL_SCRIPT };
 
 static int check_word(const struct each *each, const char *word,
-		      enum word_role role)
+		      enum word_role role, bool has_bare_mark)
 {
 	struct slice job = slice_str("");
 	const char *mark = each->placeholder != NULL ? each->placeholder : "{}";
@@ -189,15 +194,24 @@ static int check_word(const struct each *each, const char *word,
 	}
 	if (!has_code || each->embeds || !has_placeholder(each, word))
 		return 0;
-	snprintf(why, sizeof(why),
-		 "a job's text could run as code here: pass it separately, as "
-		 "in sh -c '... \"$1\"' sh %.20s, or add --embed if this is no "
-		 "script%s",
-		 mark,
-		 each->placeholder != NULL
-			 ? ""
-			 : "; if the braces are the script's own, add -I @ and "
-			   "write @ for the job");
+	if (each->placeholder == NULL &&
+	    ((has_bare_mark && strstr(word, "{}") != NULL &&
+	      strpbrk(word, SCRIPT_MARKS) != NULL) ||
+	     find(EMPTY_OBJECT, word) != NULL))
+		snprintf(why, sizeof(why),
+			 "add -I @ and write @ for the job, if the braces are "
+			 "the script's own; "
+			 "or pass the job as in sh -c '... \"$1\"' sh {}");
+	else if (role == WORD_PLAIN && strpbrk(word, SCRIPT_MARKS) == NULL)
+		snprintf(why, sizeof(why),
+			 "add --embed, unless this is a script: a job could "
+			 "run as code there");
+	else
+		snprintf(why, sizeof(why),
+			 "pass the job as in sh -c '... \"$1\"' sh %.20s, or "
+			 "it could run as code; "
+			 "add --embed if this is no script",
+			 mark);
 	return refuse(word, why);
 }
 
@@ -220,8 +234,11 @@ int arguments_check(const struct each *each, char *const *argv)
 {
 	bool is_appended = !any_has_placeholder(each, argv), has_shell = false;
 	enum word_role role = WORD_PLAIN;
+	bool has_bare_mark = false; /* so the braces in a script are its own */
 	int r;
 
+	for (char *const *word = argv + 1; *word != NULL; word++)
+		has_bare_mark |= strcmp(*word, "{}") == 0;
 	if (each->as_argument && each->as_input)
 		return err_set(KV_EUSAGE, "--stdin cannot be combined with "
 					  "--arg, -I or --embed");
@@ -237,7 +254,7 @@ int arguments_check(const struct each *each, char *const *argv)
 				     "or write env before it");
 	r = check_own_braces(each, argv);
 	while (r == 0 && *++argv != NULL) {
-		r = check_word(each, *argv, role);
+		r = check_word(each, *argv, role, has_bare_mark);
 		if (r == 0 && role != WORD_PLAIN)
 			r = check_script_name(each, argv, is_appended);
 		has_shell |= is_shell(argv[-1]);

@@ -9,16 +9,25 @@
 #include "cli/program.h"
 
 #include "base/clock.h"
+#include "cli/lock/census.h"
 #include "cli/lock/parts.h"
+#include "client/follow.h"
 #include "client/open.h"
 #include "ops/job.h"
 #include "ops/job_result.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+
+void tally_init(struct tally *tally)
+{
+	printing_init(&tally->printing);
+	printing_init(&tally->turn);
+}
 
 /* ---- draining ---- */
 
@@ -32,7 +41,8 @@ static struct command *waiting;
 
 static void exit_drained(void)
 {
-	_exit(worker->tally->given_up != 0 ? EXIT_FAILURE : EXIT_SUCCESS);
+	_exit(worker->tally->given_up != 0 && !worker->is_batch ? EXIT_FAILURE
+								: EXIT_SUCCESS);
 }
 
 static void on_drain(int sig)
@@ -55,13 +65,13 @@ static void enter_phase(enum phase next)
  * have their worker. */
 static void mention_nested(kv *db)
 {
-	static bool has_looked;
+	static bool has_mentioned;
 
-	if (has_looked || worker->number != 0 || worker->tally->ran ||
+	if (has_mentioned || worker->number != 0 ||
 	    !worker->lock->queue->endless || worker->wait_ms != UINT64_MAX)
 		return;
-	has_looked = true;
-	if (queue_has_nested(db, worker->lock->queue))
+	has_mentioned = queue_leaves_others(db, worker->lock->queue);
+	if (has_mentioned)
 		program_complain();
 }
 
@@ -71,7 +81,7 @@ static void before_wait(kv *db, int result)
 	enter_phase(WAITING);
 	if (worker->tally->draining)
 		exit_drained();
-	if (result == KV_ENOTFOUND)
+	if (result == KV_ENOTFOUND || result == KV_ECONDITION)
 		mention_nested(db);
 }
 
@@ -294,7 +304,9 @@ static int report(const struct each *each, kv *db, struct command *command,
 
 	if (*status == 0 || cancelled)
 		do
-			r = lock_end_job(db, each->lock, goes_on && !cancelled);
+			r = lock_end_job(db, each->lock,
+					 goes_on && !cancelled &&
+						 each->interval_ns == 0);
 		while (shortens(each, result, r));
 	else if (!stopped)
 		r = put_off(each, db, command, result, *status);
@@ -389,13 +401,83 @@ static int take(const struct each *each, kv *db)
 	return r;
 }
 
+static int take_in_turn(const struct each *each, kv *db)
+{
+	struct tally *tally = each->tally;
+	int r;
+
+	before_wait(db, 0);
+	printing_lock(&tally->turn);
+	r = tally->last_refusal != 0 ? tally->last_refusal
+				     : rate_await(each, db);
+	enter_phase(WORKING);
+	if (r == 0 && !tally->draining)
+		r = take(each, db);
+	else if (r == 0)
+		exit_drained();
+	if (r == 0)
+		tally->next_start_ns = clock_monotonic_ns() + each->interval_ns;
+	else if (each->wait_ms != 0 && each->wait_ms != UINT64_MAX &&
+		 (r == KV_ECONDITION || r == KV_ENOTFOUND))
+		tally->last_refusal = r;
+	pthread_mutex_unlock(&tally->turn);
+	return r;
+}
+
+/* Whether the exit status is to say that the queue is done. */
+static bool answers_for_queue(const struct each *each)
+{
+	return each->wait_ms == UINT64_MAX && !each->lock->queue->endless &&
+	       !each->ignores_dead && !each->is_batch;
+}
+
+/* The queue was empty. Returns KV_ENOTFOUND if it still is, and 0 if it has
+ * jobs again, perhaps because its dead letters were retried. */
+static int examine_end(const struct each *each, kv *db)
+{
+	const struct queue_names queue = queue_of_worker(each->lock->queue);
+	enum queue_state state;
+	int r = queue_examine(db, &queue, &state);
+
+	/* The take has outlasted any outage so far. */
+	for (uint64_t until = lock_clock_ms() + open_timeout_ms(each->where);
+	     client_is_transient(r) && lock_clock_ms() < until;) {
+		poll(NULL, 0, 50);
+		r = queue_examine(db, &queue, &state);
+	}
+	if (r == 0 && state == QUEUE_HAS_ONLY_LETTERS)
+		each->tally->has_letters = true;
+	return r == KV_EPERM || (r == 0 && state != QUEUE_HAS_JOBS)
+		       ? KV_ENOTFOUND
+	       : client_is_transient(r) ? KV_EUNREACHABLE
+					: r;
+}
+
+/* Another worker may get a job that has just arrived. But a server of 0.9.0
+ * never offers one that was added as mail:!, so the rounds are limited. */
+static int take_next(const struct each *each, kv *db)
+{
+	constexpr unsigned ROUNDS_MAX = 100;
+
+	for (unsigned round = 0; round < ROUNDS_MAX; round++) {
+		int r = (each->interval_ns != 0 ? take_in_turn : take)(each,
+								       db);
+
+		if (r != KV_ENOTFOUND || !answers_for_queue(each) ||
+		    (r = examine_end(each, db)) != 0)
+			return r;
+	}
+	return err_set(KV_EUSAGE, "the queue has jobs that the server does not "
+				  "offer: add --nested to run them");
+}
+
 /* The worker has got no job, for this reason. */
 static int give_up(const struct each *each, kv *db, struct command *command,
 		   int r)
 {
 	struct tally *tally = each->tally;
-	bool is_nested = r == KV_ENOTFOUND && !tally->ran &&
-			 queue_has_nested(db, each->lock->queue);
+	bool is_nested =
+		r == KV_ENOTFOUND && queue_leaves_others(db, each->lock->queue);
 
 	tally->remain = r == KV_ECONDITION;
 	tally->nested = is_nested;
@@ -425,7 +507,7 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 	pthread_sigmask(SIG_SETMASK, NULL, &mask);
 	/* A job that was asked for has its attempt counted, so it runs. */
 	while (!tally->draining || q->asked_ms != 0) {
-		int r = take(each, db);
+		int r = take_next(each, db);
 		bool goes_on;
 
 		if (r != 0)
@@ -451,9 +533,25 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 	return 0;
 }
 
+/* Those that these workers gave up count, whatever has become of them. */
+static void report_letters(const struct each *each)
+{
+	const struct queue_names queue = queue_of_worker(each->lock->queue);
+	uint64_t n = 0;
+	kv *db = NULL;
+
+	if (each->tally->has_letters && kv_open(&db, each->where) == 0)
+		(void)queue_count_letters(db, &queue, &n);
+	kv_close(db);
+	n = MAX(n, each->tally->given_up);
+	(void)queue_refuse_letters(&queue, MAX(n, 1));
+	program_complain();
+}
+
 int each_status(const struct each *each)
 {
 	const struct tally *tally = each->tally;
+	const bool has_letters = tally->given_up != 0 || tally->has_letters;
 	int r = tally->halted || !tally->draining
 			? deaths_report(each->deaths, each->where)
 			: 0;
@@ -462,13 +560,18 @@ int each_status(const struct each *each)
 		program_complain();
 		return err_exit_status(r);
 	}
-	if (tally->given_up != 0 || tally->halted || each->deaths->found)
+	if (!tally->draining &&
+	    (tally->nested || (tally->remain && !tally->ran && !each->quiet)))
+		program_log("", program_invocation_short_name, tally->why);
+	if (each->is_batch)
+		return 0;
+	if (has_letters)
+		report_letters(each);
+	if (has_letters || tally->halted || each->deaths->found)
 		return 1;
 	if (tally->draining)
 		return 0;
 	if (tally->ran)
 		return tally->remain ? tally->failed : 0;
-	if (tally->nested || (tally->remain && !each->quiet))
-		program_log("", program_invocation_short_name, tally->why);
 	return tally->nested ? err_exit_status(KV_EUSAGE) : each->idle;
 }

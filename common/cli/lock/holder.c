@@ -13,6 +13,7 @@
 #include "fs/flags.h"
 #include "fs/holders.h"
 #include "ops/job.h"
+#include "txn/lock_name.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -33,6 +34,7 @@ void holder_init(struct holder *h, char **main_argv)
 		.lock.ttl_ms = TTL_MS,
 		.wait_ms = UINT64_MAX,
 		.refused = 1,
+		.slots = 1,
 		.each = {.workers = 1, .drain_signal = SIGURG},
 	};
 }
@@ -114,7 +116,7 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 		{"no-wait", 'n', NULL,
 		 is_queue ? "exit instead of waiting"
 			  : "exit 1 instead of waiting",
-		 .given = &h->no_wait, .commands = "work wait"},
+		 .given = &h->no_wait, .commands = "work run wait"},
 		{"nonblock", 0, NULL, "the same as --no-wait",
 		 .given = &h->no_wait},
 		{"keep-env", 0, NULL,
@@ -125,31 +127,33 @@ void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 			    "waits for new jobs indefinitely"
 			  : "wait at most this long",
 		 .given = &h->queue.endless, .take = take_wait,
-		 .optional = true, .repeats = true, .commands = "work wait"},
+		 .optional = true, .repeats = true,
+		 .commands = "work run wait"},
 		{"status", 'E', "N", "exit with N if no command was run (1)",
-		 .small = &h->refused, .max = 255},
+		 .small = &h->refused, .max = 255, .commands = "work"},
 		{0},
 	};
 	const struct option_row worker_rows[] = {
 		{"parallel", 'P', "N", "run up to N jobs at once (1)",
 		 .small = &h->each.workers, .min = 1, .max = WORKERS_MAX,
-		 .commands = "work"},
+		 .commands = "work run"},
 		{"tries", 0, "N",
 		 "give up on a job after N failures; see --dead",
 		 .small = &h->queue.limit, .min = 1, .max = JOB_TRIES_MAX,
-		 .commands = "work"},
+		 .commands = "work run"},
 		{"drain", 0, "SIGNAL",
 		 "on this signal, finish the running jobs and exit (URG)",
-		 .take = take_drain, .repeats = true, .commands = "work"},
+		 .take = take_drain, .repeats = true, .commands = "work run"},
 		{"dead", 0, "PREFIX",
 		 "where jobs are moved when they are given up",
 		 .slice = &h->queue.dead, .take = take_dead,
-		 .commands = "add work retry"},
+		 .commands = "add work run wait retry"},
 		{0},
 	};
 
 	for (struct option_row *row = rows; row->name != NULL; row++)
-		row->commands = row->commands != NULL ? row->commands : "work";
+		row->commands =
+			row->commands != NULL ? row->commands : "work run";
 	options_add(o, rows, h);
 	if (is_queue)
 		options_add(o, worker_rows, h);
@@ -161,7 +165,7 @@ int holder_check_options(struct holder *h)
 	const struct request take = {
 		.range.prefix = q->prefix,
 		.job = {.tries = q->limit,
-			.dead = q->dead,
+			.dead = q->limit != 0 ? q->dead : slice_of(NULL, 0),
 			.results = q->results},
 	};
 
@@ -172,8 +176,6 @@ int holder_check_options(struct holder *h)
 			       "--no-wait and --wait are mutually exclusive");
 	if (h->no_wait)
 		h->wait_ms = 0;
-	if (q->limit == 0 && q->dead.len != 0)
-		return err_set(KV_EUSAGE, "--dead requires --tries");
 	return job_check_take(&take);
 }
 
@@ -228,7 +230,12 @@ static int identify(struct holder *h, struct buf *holder, struct guard *guard)
 		buf_printf(holder, JOB_BACKOFF_MARK "%" PRIu64 ",%" PRIu64,
 			   h->backoff_ms, h->backoff_max_ms);
 	h->lock.holder = buf_slice(holder);
-	return buf_failed(holder) ? err_set(KV_ENOMEM, "out of memory") : r;
+	if (buf_failed(holder) ||
+	    buf_reserve(&h->seat, h->lock.name.len + SEAT_SUFFIX_BYTES) == NULL)
+		return err_set(KV_ENOMEM, "out of memory");
+	h->lock.name = seat_name((struct seat){h->lock.name, h->slots},
+				 h->lock.holder, h->seat.data);
+	return r;
 }
 
 /* An import keeps a server from starting. That is part of the wait for the
@@ -307,6 +314,7 @@ static int run(void *arg)
 		kv_close(db);
 	}
 	buf_release(&holder);
+	buf_release(&h->seat);
 	buf_release(&h->queue.key);
 	buf_release(&h->queue.value);
 	buf_release(&h->queue.result);
@@ -336,7 +344,7 @@ static int run_queue(struct holder *h)
 		status = pool_run(each, run, h);
 	} else {
 		each->tally = &alone;
-		printing_init(&alone.printing);
+		tally_init(&alone);
 		status = run(h);
 		status = status != 0 ? status : each_status(each);
 	}

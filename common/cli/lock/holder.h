@@ -17,6 +17,8 @@ struct holder {
 	char **main_argv; /* of this program */
 	uint64_t wait_ms;
 	uint64_t hold_ms; /* nobody else gets the lock sooner after its grant */
+	unsigned slots;	  /* how many holders it tolerates */
+	struct buf seat;  /* for lock.name, if that is more than one */
 	unsigned refused; /* the exit status if the lock was not acquired */
 	uint64_t backoff_ms, backoff_max_ms; /* of a worker; 0: the default */
 	bool quiet; /* do not report that the lock is held */

@@ -11,6 +11,7 @@
 #include "fs/flags.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
+#include "txn/lock_name.h"
 #include "txn/name.h"
 
 #include <inttypes.h>
@@ -53,7 +54,7 @@ static void print_lock(struct buf *out, const struct item *item)
 		facts.holder = slice_str("-\t-");
 	gmtime_r(&since, &tm);
 	strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
-	record_escape(out, item->key);
+	record_escape(out, seat_read(item->key).lock);
 	buf_printf(out, "\t%" PRIu64 "\t", item->version);
 	print_holder(out, facts.holder);
 	buf_printf(out, "\t%s\n", text);
@@ -280,12 +281,13 @@ static bool forget_dead_holder(kv *db, struct item *item, char facts[FACTS_MAX])
 	return slice_eq(state, slice_str("running"));
 }
 
-static bool is_add_lock(struct slice name)
+bool lock_lists_letter(const struct item *job)
 {
-	const struct slice end = slice_str(ADD_LOCK_SUFFIX);
+	const struct slice untried = slice_str("ready\t0\t0\t");
 
-	return name.len > end.len &&
-	       slice_eq(slice_from(name, name.len - end.len), end);
+	return job->value.len > untried.len &&
+	       slice_has_prefix(job->value, untried) &&
+	       job->value.data[untried.len] != '\t';
 }
 
 static void print_job(struct job_listing *l, struct item job,
@@ -294,10 +296,12 @@ static void print_job(struct job_listing *l, struct item job,
 	const struct item *item = &job;
 	char facts[FACTS_MAX];
 
-	if (l->issued != 0 && !name_covers(l->prefix, job.key, l->issued))
+	if (l->issued != 0 && !name_covers(l->prefix, job.key, l->issued) &&
+	    !lock_lists_letter(item))
 		return;
-	if (l->flags & LIST_QUEUE && is_add_lock(job.key))
+	if (l->flags & LIST_QUEUE && name_ends_with(job.key, ADD_LOCK_SUFFIX))
 		return;
+	job.key = seat_read(job.key).lock;
 	if (!forget_dead_holder(l->db, &job, facts))
 		return;
 	if (item->damaged || (value != NULL && value->damaged)) {

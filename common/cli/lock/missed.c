@@ -1,11 +1,9 @@
 /*
- * missed.c - jobs that the replies to a worker do not mention.
+ * missed.c - the jobs of dead workers, for kv-queue work --halt.
  *
  * The server gives up on a job when the worker of its last attempt dies, and
- * notifies nobody. So the other workers look for dead letters that came from
- * their queue in this way, and are newer than all that they saw at the start.
- *
- * A queue that has only the jobs of nested queues is reported as empty.
+ * notifies nobody. So a worker that is to halt looks for dead letters that came
+ * from its queue in this way, and are newer than all that it saw at the start.
  */
 #include "cli/program.h"
 
@@ -14,20 +12,15 @@
 #include "client/follow.h"
 #include "client/open.h"
 #include "txn/name.h"
-#include "txn/range.h"
-#include "types/part.h"
 
 /* Dead letters that may be listed for each ms of work, to take a tenth of it.
  */
 #define LISTED_PER_MS 20u
-#define SCAN_PAGE 256u
 
 static bool has_job(const struct client_queue *q, struct slice key)
 {
 	return q->nested || name_has_job(q->prefix, key, q->issued);
 }
-
-/* ---- the jobs of dead workers ---- */
 
 enum purpose { REMEMBER, FIND, ANNOUNCE };
 
@@ -97,9 +90,11 @@ int deaths_begin(struct deaths *d, const struct each *each)
 	struct kv_options files = *each->where;
 	int r = KV_EUNREACHABLE;
 
-	*d = (struct deaths){.queue = each->lock->queue};
-	if (d->queue->dead.len == 0)
+	*d = (struct deaths){0};
+	if (!each->halts || each->expects_deaths ||
+	    each->lock->queue->limit == 0)
 		return 0;
+	d->queue = each->lock->queue;
 	files.server_only = files.create = false;
 	files.read_only = true;
 	if (open_named_dir(&files) != NULL)
@@ -113,7 +108,7 @@ bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)
 {
 	unsigned usual_ms = client_timeout_ms(db);
 
-	if (d->queue->dead.len == 0 || lock_clock_ms() < d->next_ms)
+	if (d->queue == NULL || lock_clock_ms() < d->next_ms)
 		return false;
 	client_set_timeout(db, (unsigned)timeout_ms);
 	(void)walk(d, db, FIND);
@@ -124,63 +119,5 @@ bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms)
 
 int deaths_report(struct deaths *d, const struct kv_options *where)
 {
-	return d->queue->dead.len != 0 ? list_dead(d, where, ANNOUNCE) : 0;
-}
-
-/* ---- the keys of other queues ---- */
-
-int queue_find_key(kv *db, const struct client_queue *q, bool is_job,
-		   struct buf *key)
-{
-	struct request req = {.op = OP_SCAN,
-			      .range = {q->prefix, .limit = SCAN_PAGE},
-			      .has_range = true,
-			      .wants_sizes = true};
-	struct reply reply;
-	int r;
-
-	while ((r = client_ask(db, &req, &reply)) == 0) {
-		struct slice last = {0}, rest;
-
-		buf_clear(key);
-		for (size_t i = 0; i < reply.nitems; i++) {
-			last = reply.items[i].key;
-			if (item_summary(&reply.items[i]).type == TYPE_STRING &&
-			    has_job(q, last) == is_job) {
-				buf_append_slice(key, last);
-				return buf_failed(key) ? err_no_memory("a key")
-						       : 0;
-			}
-		}
-		if (reply.cursor.len == 0 || last.len == 0)
-			return KV_ENOTFOUND;
-		rest = is_job && !has_job(q, last)
-			       ? name_foreign_range(q->prefix, last)
-			       : slice_of(NULL, 0);
-		if (!prefix_end(rest, key)) {
-			buf_append_slice(key, last);
-			buf_append_char(key, '\0');
-		}
-		if (buf_failed(key))
-			return err_no_memory("a key");
-		req.range.from = buf_slice(key);
-	}
-	return r;
-}
-
-bool queue_has_nested(kv *db, const struct client_queue *q)
-{
-	char prefix[KEY_TEXT_MAX], text[KEY_TEXT_MAX];
-	struct buf key = {0};
-	bool found = !q->nested && !name_is_bare(q->prefix) &&
-		     queue_find_key(db, q, false, &key) == 0;
-
-	if (found)
-		err_set(0,
-			"'%s' has only jobs of nested queues, such as '%s': "
-			"name that queue, or add --nested to run them all",
-			key_text(q->prefix, prefix),
-			key_text(buf_slice(&key), text));
-	buf_release(&key);
-	return found;
+	return d->queue != NULL ? list_dead(d, where, ANNOUNCE) : 0;
 }

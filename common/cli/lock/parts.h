@@ -117,12 +117,17 @@ struct tally {
 	_Atomic uint64_t done, failures, given_up;
 	_Atomic bool remain; /* jobs, when the last worker gave up waiting */
 	_Atomic bool nested; /* instead, only those of other queues did */
-	_Atomic bool complained; /* about an error that each of them gets */
-	_Atomic bool told;	 /* `why` is set */
-	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
+	_Atomic bool has_letters; /* the queue had, when it was empty */
+	_Atomic bool complained;  /* about an error that each of them gets */
+	_Atomic bool told;	  /* `why` is set */
+	char why[ERR_TEXT_MAX];	  /* those jobs are not available */
 	_Atomic bool busy[WORKERS_MAX];	   /* by worker: it has a job */
 	_Atomic bool is_last[WORKERS_MAX]; /* that attempt */
 	pthread_mutex_t printing;	   /* for --group */
+	/* For --rate. The worker that has the mutex may use the rest. */
+	pthread_mutex_t turn;
+	uint64_t next_start_ns;
+	int last_refusal; /* of a take that has waited long enough for all */
 };
 
 struct each {
@@ -132,6 +137,11 @@ struct each {
 	bool as_argument;	  /* --arg, -I or --embed */
 	bool embeds, as_input;	  /* --embed, --stdin */
 	bool shows_progress;
+	bool ignores_dead;
+	/* For kv-queue run, which judges the jobs by their results; and whether
+	 * an earlier worker may have died with some of them. */
+	bool is_batch, expects_deaths;
+	uint64_t interval_ns;		 /* between two starts; 0: no --rate */
 	bool groups, halts, has_tries;	 /* --group, --halt, --tries */
 	uint64_t limit_ms;		 /* --time-limit; 0: none */
 	bool is_watched;		 /* its messages end up on a terminal */
@@ -150,10 +160,12 @@ struct each {
  * reach neither them nor their jobs. */
 static inline bool each_is_supervised(const struct each *each)
 {
-	return each->workers > 1 || each->shows_progress ||
+	return each->workers > 1 || each->shows_progress || each->is_batch ||
 	       ((each->has_drain || each->groups || each->limit_ms != 0) &&
 		terminal_exists());
 }
+
+void tally_init(struct tally *tally);
 
 /* Runs the command for one job after the other. Returns 0 if it has run out of
  * jobs or was drained, else the exit status. */
@@ -167,7 +179,7 @@ int each_status(const struct each *each);
 
 /* Dead letters whose last worker died. */
 struct deaths {
-	const struct client_queue *queue;
+	const struct client_queue *queue; /* NULL: they are of no interest */
 	uint64_t earlier;	  /* the highest version of one at the start */
 	bool found;		  /* a later one */
 	uint64_t listed, next_ms; /* to limit the cost of deaths_found() */
@@ -182,12 +194,13 @@ bool deaths_found(struct deaths *d, kv *db, uint64_t timeout_ms);
 /* Prints the new ones, and sets d->found. 0 or KV_E... */
 int deaths_report(struct deaths *d, const struct kv_options *where);
 
-/* The first string with the queue's prefix that is its job, or that is not.
- * KV_ENOTFOUND, KV_E... */
-int queue_find_key(kv *db, const struct client_queue *q, bool is_job,
-		   struct buf *key);
-/* For a queue without jobs of its own. If so, err_text() says what to do. */
-bool queue_has_nested(kv *db, const struct client_queue *q);
+/* ---- rate.c ---- */
+
+/* Parses N/DURATION. KV_EUSAGE. */
+int rate_parse(const char *text, uint64_t *interval_ns);
+/* Waits for tally.next_start_ns, in the worker that has the turn. KV_ENOTFOUND:
+ * the queue has run out of jobs meanwhile. */
+int rate_await(const struct each *each, kv *db);
 
 /* ---- arguments.c ---- */
 
@@ -237,12 +250,15 @@ typedef int job_page_fn(void *arg, const struct item *jobs, size_t n);
 int lock_walk_jobs(kv *db, enum job_action listing, struct slice prefix,
 		   job_page_fn *fn, void *arg);
 
+/* Whether an item of JOB_LIST has the state of a dead letter. */
+bool lock_lists_letter(const struct item *job);
+
 /* LIST_QUEUE: not the lock of "add --new". */
 enum list_flag { LIST_JSON = 1, LIST_VALUES = 2, LIST_QUEUE = 4 };
 
 /* Writes a JSON object for each such lock and job; or a line with its key,
  * state, attempts and last exit status. Unless `issued` is 0, only the keys
- * that name_covers(). Errors as above. */
+ * that name_covers(), and dead letters. Errors as above. */
 struct out;
 int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, uint64_t issued,
 		   struct out *out);

@@ -120,8 +120,9 @@ static void on_exit_of(struct pool *p, unsigned number, int status)
 		tally->failed = code;
 		tally->failures++;
 		tally->given_up += is_last;
+		tally->halted |= halts;
 		if (halts)
-			drain(p, EXIT_FAILURE);
+			drain(p, 0);
 		else
 			start(p, number);
 	} else if (code != 0 || tally->draining) {
@@ -152,7 +153,7 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 			   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (each->tally == MAP_FAILED)
 		return program_fail(err_sys(errno, "cannot start the workers"));
-	printing_init(&each->tally->printing);
+	tally_init(each->tally);
 	(void)signal(SIGCHLD, SIG_DFL); /* SIG_IGN discards exit statuses */
 	run_signals(&p.handled);
 	sigaddset(&p.handled, each->drain_signal);
@@ -177,5 +178,9 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 	if (each->shows_progress)
 		meter_end(&p.meter, each);
 	terminal_die_of(forwarded);
+	if (each->is_batch) { /* another round may follow */
+		survive(each->drain_signal);
+		sigprocmask(SIG_SETMASK, &p.mask, NULL);
+	}
 	return p.status != 0 ? p.status : each_status(each);
 }

@@ -20,6 +20,7 @@
 #include "client/client.h"
 #include "client/open.h"
 #include "fs/flags.h"
+#include "txn/lock_name.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -386,7 +387,8 @@ static void report_loss(struct run *run, bool lost)
 
 	run->told = true;
 	fprintf(stderr, "%s: the lock '%s' %s: terminating the command%s\n",
-		program_invocation_short_name, key_text(run->lock->name, text),
+		program_invocation_short_name,
+		key_text(seat_read(run->lock->name).lock, text),
 		lost ? "was lost" : "could not be renewed in time",
 		run->reaper.suspended ? ", which was suspended" : "");
 }
@@ -488,8 +490,13 @@ static uint64_t mind_limits(struct run *run)
 /* Returns whether the signal asks the command to end. */
 static bool note_signal(struct command *command, const siginfo_t *info)
 {
+	struct sigaction hangup;
+
 	command->is_typed = info->si_code == SI_KERNEL;
-	if (info->si_signo == SIGUSR1 || info->si_signo == SIGUSR2)
+	if (info->si_signo == SIGUSR1 || info->si_signo == SIGUSR2 ||
+	    (info->si_signo == SIGHUP &&
+	     sigaction(SIGHUP, NULL, &hangup) == 0 &&
+	     hangup.sa_handler == SIG_IGN)) /* under nohup */
 		return false;
 	command->asked = info->si_signo;
 	return true;
@@ -605,7 +612,8 @@ int run_set_environment(const struct client_lock *lock)
 	char token[24], attempt[24];
 	bool failed;
 
-	if (strlen(name) != lock->name.len)
+	if (strlen(name) !=
+	    (lock->queue == NULL ? seat_read(lock->name).lock : lock->name).len)
 		return err_set(KV_EDATA, "cannot pass a key that contains a "
 					 "NUL byte to the command");
 	snprintf(token, sizeof(token), "%" PRIu64, lock->token);

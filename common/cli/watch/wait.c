@@ -11,8 +11,6 @@
 #include "cli/program.h"
 #include "client/follow.h"
 #include "client/open.h"
-#include "txn/name.h"
-#include "types/part.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -23,15 +21,13 @@
 /* A read just before the deadline still gets this long. */
 #define LAST_READ_MS 1000u
 
-#define SCAN_KEYS_MAX 1024u
-
 #define IS_MET 1
 
 struct key_wait {
 	kv *db;
 	struct slice key;
-	bool drains;	  /* `key` is a prefix, which is to have no strings */
-	uint64_t issued;  /* not 0: only the keys that it covers count */
+	wait_test_fn *test; /* not NULL: `key` is a prefix */
+	void *arg;
 	bool has_changed; /* since the last read */
 	uint64_t deadline_ms;
 	unsigned timeout_ms;
@@ -53,35 +49,6 @@ static unsigned request_timeout_ms(const struct key_wait *w)
 	return (unsigned)MIN(w->timeout_ms, MAX(left, LAST_READ_MS));
 }
 
-static int look_for_strings(const struct key_wait *w)
-{
-	struct request req = {.op = OP_SCAN,
-			      .range = {w->key, .limit = 1},
-			      .has_range = true,
-			      .wants_sizes = true};
-	struct buf cursor = {0};
-	struct reply reply;
-	bool found = false;
-	int r;
-
-	while ((r = client_ask(w->db, &req, &reply)) == 0) {
-		for (size_t i = 0; i < reply.nitems; i++)
-			found |= item_summary(&reply.items[i]).type ==
-					 TYPE_STRING &&
-				 (w->issued == 0 ||
-				  name_covers(w->key, reply.items[i].key,
-					      w->issued));
-		if (found || reply.cursor.len == 0)
-			break;
-		buf_clear(&cursor);
-		buf_append_slice(&cursor, reply.cursor);
-		req.cursor = buf_slice(&cursor);
-		req.range.limit = MIN(2 * req.range.limit, SCAN_KEYS_MAX);
-	}
-	buf_release(&cursor);
-	return r == 0 && !found ? IS_MET : r;
-}
-
 /* IS_MET, 0 or KV_E... */
 static int look(struct key_wait *w)
 {
@@ -93,8 +60,8 @@ static int look(struct key_wait *w)
 	/* Unlike a scan, this fails unless the user may read the whole prefix.
 	 */
 	r = client_ask_any_type(w->db, &req, &reply);
-	if (r == 0 && w->drains)
-		return look_for_strings(w);
+	if (r == 0 && w->test != NULL)
+		return w->test(w->arg, w->db);
 	return r == 0 && reply.nitems == 1 && reply.items->found ? IS_MET : r;
 }
 
@@ -103,10 +70,10 @@ static int on_change(void *arg, const struct reply *change, bool last)
 	struct key_wait *w = arg;
 
 	if (change != NULL)
-		w->has_changed |= w->drains || !w->has_begun ||
+		w->has_changed |= w->test != NULL || !w->has_begun ||
 				  (change->nitems != 0 &&
 				   slice_eq(change->items->key, w->key));
-	if (!w->has_changed || (w->drains && change != NULL && !last))
+	if (!w->has_changed || (w->test != NULL && change != NULL && !last))
 		return 0;
 	w->has_begun = true;
 	w->has_changed = false;
@@ -193,12 +160,12 @@ int wait_for_key(const struct kv_options *where, struct slice key,
 	return r == IS_MET ? 0 : r;
 }
 
-int wait_for_no_strings(const struct kv_options *where, struct slice prefix,
-			uint64_t issued, uint64_t deadline_ms)
+int wait_for_prefix(const struct kv_options *where, struct slice prefix,
+		    wait_test_fn *is_met, void *arg, uint64_t deadline_ms)
 {
 	int r = await(where, (struct key_wait){.key = prefix,
-					       .drains = true,
-					       .issued = issued,
+					       .test = is_met,
+					       .arg = arg,
 					       .deadline_ms = deadline_ms});
 
 	if (r == 0)

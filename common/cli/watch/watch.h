@@ -36,10 +36,11 @@ int follow_changes(const struct kv_options *where, const struct follow_job *job,
  * clock. A store that is unavailable is tried until then. */
 int wait_for_key(const struct kv_options *where, struct slice key,
 		 uint64_t deadline_ms);
-/* The same until no key with the prefix holds a string; unless `issued` is 0,
- * none that name_covers(). KV_ECONDITION: some still do. */
-int wait_for_no_strings(const struct kv_options *where, struct slice prefix,
-			uint64_t issued, uint64_t deadline_ms);
+/* The same until is_met() returns 1 for a prefix, whose changes are awaited. It
+ * may also return 0 or KV_E... KV_ECONDITION: it was not met in time. */
+typedef int wait_test_fn(void *arg, kv *db);
+int wait_for_prefix(const struct kv_options *where, struct slice prefix,
+		    wait_test_fn *is_met, void *arg, uint64_t deadline_ms);
 
 /* ---- handler.c ---- */
 

@@ -548,6 +548,7 @@ static const struct txn_ops ops = {
 	.mark = do_mark,
 	.renew = do_renew,
 	.last_death = do_last_death,
+	.has_tags = true,
 	.seek = do_seek,
 	.count = do_count,
 	.commit = do_commit,

@@ -5,6 +5,8 @@
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): long messages */
 const struct capabilities rados_capabilities = {{
+	[CAN_SHARE] = "shared locks are not supported in Ceph mode; use an "
+		      "exclusive lock, or a Raft cluster",
 	[CAN_SEARCH] = "this front end has no search index; start one with "
 		       "--dir DIR and --search all, or --search PREFIX",
 	[CAN_VECTOR] = "vectors are not supported in Ceph mode; use a solo "

@@ -5,6 +5,7 @@
 #include "coord/primary/primary_impl.h"
 
 #include "base/err.h"
+#include "txn/lock_name.h"
 
 /* The group's store is outside the server's memory limit. */
 #define LOCKS_MAX 100000u
@@ -18,7 +19,7 @@ int primary_admit_lock(struct primary *p, const struct request *req)
 
 	if (!p->options.masterless || req->op != OP_LOCK || req->token != 0)
 		return 0;
-	if (req->changes[0].key.len > NAME_BYTES_MAX)
+	if (seat_read(req->changes[0].key).lock.len > NAME_BYTES_MAX)
 		return err_set(KV_ETOOBIG,
 			       "lock name too long: the limit is %u bytes in a "
 			       "masterless cluster",

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "exec/exec.h"
 #include "ops/ops.h"
+#include "txn/lock_name.h"
 
 /* ---- requests that are carried out here ---- */
 
@@ -202,11 +203,30 @@ static void take_lock(struct primary *p, const struct request *req,
 	locks_submit(&p->locks, p->now, req, fn, arg);
 }
 
+/* An older leader would overlook a seat, and leave a job that was put first. */
+static int check_protocol(const struct primary *p, const struct request *req)
+{
+	const char *what =
+		req->op == OP_LOCK && name_is_seat(req->changes[0].key)
+			? "a shared lock"
+		: req->op == OP_PUSH && req->is_first ? "putting jobs first"
+						      : nullptr;
+
+	return what == nullptr || primary_protocol(p) >= PROTOCOL_SHARING
+		       ? 0
+		       : err_set(KV_EUSAGE,
+				 "%s requires release 0.10.0 on all nodes of "
+				 "the cluster",
+				 what);
+}
+
 static void lead(struct primary *p, enum origin from, const struct request *req,
 		 coord_reply_fn *fn, void *arg)
 {
-	int r = primary_admit_lock(p, req);
+	int r = check_protocol(p, req);
 
+	if (r == 0)
+		r = primary_admit_lock(p, req);
 	if (r != 0)
 		request_refuse(req, fn, arg, r, "%s", err_text());
 	else if (req->op == OP_CLUSTER)

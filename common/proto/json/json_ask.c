@@ -6,6 +6,7 @@
 #include "proto/json/json_part.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
+#include "txn/lock_name.h"
 
 #include <inttypes.h>
 
@@ -120,7 +121,12 @@ static void write_push(struct buf *out, const struct request *req,
 {
 	const struct change *c = req->changes;
 
-	write_member(out, "prefix", c->key);
+	write_member(out, "prefix",
+		     slice_of(c->key.data, c->key.len - req->is_first));
+	if (req->is_first)
+		LITERAL(out, ",\"first\":true");
+	if (req->nkeys != 0)
+		write_keys(out, req);
 	if (req->nchanges == 1) {
 		json_write_value(out, c->value, c->vector);
 	} else {
@@ -253,10 +259,18 @@ static void write_job(struct buf *out, const struct job_options *job)
 
 static void write_lock(struct buf *out, const struct request *req)
 {
+	/* A hold is ended by others, and they name its seat. */
+	const struct seat seat = req->job.action == JOB_END_HOLD
+					 ? (struct seat){req->changes[0].key, 1}
+					 : seat_read(req->changes[0].key);
+
 	if (req->range.prefix.len != 0)
 		write_member(out, "prefix", req->range.prefix);
 	else
-		write_member(out, "key", req->changes[0].key);
+		write_member(out, "key", seat.lock);
+	if (seat.slots != 1 && req->range.prefix.len == 0)
+		buf_printf(out, ",\"slots\":%u",
+			   seat.slots != SLOTS_ANY ? seat.slots : 0);
 	write_member(out, "value", req->changes[0].value);
 	write_condition(out, &req->changes[0]);
 	if (req->ttl_ms != 0) {

@@ -81,6 +81,8 @@ enum json_field {
 	FIELD_SUM,
 	FIELD_SUMMARIES,
 	FIELD_CALENDAR,
+	FIELD_SLOTS,
+	FIELD_FIRST,
 	/* Of replies */
 	FIELD_OK,
 	FIELD_FOUND,

@@ -8,6 +8,8 @@
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
 #include "proto/json/json_vector.h"
+#include "txn/lock_name.h"
+#include "txn/name.h"
 
 #include <inttypes.h>
 #include <stdcountof.h>
@@ -249,7 +251,8 @@ static int read_due_jobs(struct parse *p)
 	int code = json_fields_only(&p->f,
 				    ~(FIELD_BIT(FIELD_PREFIX) | VALUE | VECTOR |
 				      FIELD_DEADLINE | FIELD_BIT(FIELD_DELAY) |
-				      FIELD_BIT(FIELD_VALUES)),
+				      FIELD_BIT(FIELD_VALUES) |
+				      FIELD_BIT(FIELD_FIRST) | KEYS),
 				    0, "'push' with 'items'");
 
 	req->delay_ms = DELAY_UNTIL_DUE;
@@ -262,6 +265,21 @@ static int read_due_jobs(struct parse *p)
 		if (change_due_ms(&req->changes[i]) == 0)
 			code = err_set(KV_EDATA, "each item needs 'due_ms'");
 	return code;
+}
+
+static int put_first(struct parse *p, struct slice *prefix)
+{
+	char *marked = arena_alloc(p->f.arena, 1, prefix->len + 1);
+
+	if (name_is_bare(*prefix))
+		return err_set(
+			KV_EDATA,
+			"'first' requires a prefix that ends with a separator");
+	if (marked == NULL)
+		return json_no_memory();
+	*(char *)mempcpy(marked, prefix->data, prefix->len) = *FIRST_MARK;
+	*prefix = slice_of(marked, prefix->len + 1);
+	return 0;
 }
 
 static int read_push(struct parse *p)
@@ -287,6 +305,13 @@ static int read_push(struct parse *p)
 		return code;
 	if (key->len == 0)
 		return err_set(KV_EDATA, "'prefix' must not be empty");
+	code = json_field_bool(&p->f, FIELD_FIRST, &p->req->is_first);
+	if (code == 0 && p->req->is_first)
+		code = put_first(p, key);
+	if (code == 0 && json_field_given(&p->f, FIELD_KEYS))
+		code = read_keys(p);
+	if (code != 0)
+		return code;
 	if (!json_field_given(&p->f, FIELD_VALUES))
 		return json_fields_only(&p->f, p->f.have, VALUE, "'push'");
 	code = json_fields_only(&p->f, ~(VALUE | VECTOR), 0,
@@ -431,6 +456,24 @@ static int read_job(struct parse *p)
 	return code;
 }
 
+static int read_seat(struct parse *p, struct change *c)
+{
+	uint64_t slots = 0;
+	int code = read_bounded(p, FIELD_SLOTS, "slots", 0, SLOTS_MAX, &slots);
+	char *room = arena_alloc(p->f.arena, 1, c->key.len + SEAT_SUFFIX_BYTES);
+
+	if (code == 0)
+		code = json_fields_only(&p->f,
+					~(PREFIX | FIELD_BIT(FIELD_HOLD)), KEY,
+					"a lock with 'slots'");
+	if (code != 0 || room == NULL)
+		return code ? code : json_no_memory();
+	c->key = seat_name(
+		(struct seat){c->key, slots != 0 ? (unsigned)slots : SLOTS_ANY},
+		c->value, room);
+	return 0;
+}
+
 /* What it is about, and who asks. */
 static int read_lock(struct parse *p)
 {
@@ -452,6 +495,8 @@ static int read_lock(struct parse *p)
 	if (code == 0 && c->value.len == 0)
 		code = err_set(KV_EDATA,
 			       "'value' must identify the lock holder");
+	if (code == 0 && json_field_given(&p->f, FIELD_SLOTS))
+		code = read_seat(p, c);
 	if (code == 0)
 		code = json_field_ttl(&p->f, p->now_ms, &until);
 	if (code == 0)
@@ -544,11 +589,31 @@ static int read_ping(struct parse *p)
 	return json_field_bool(&p->f, FIELD_INFO, &p->req->wants_identity);
 }
 
+static int read_census(struct parse *p)
+{
+	const field_set names = PREFIX | FIELD_BIT(FIELD_DEAD);
+	const field_set others =
+		FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT) |
+		FIELD_BIT(FIELD_JOBS) | FIELD_BIT(FIELD_RESULTS) |
+		FIELD_BIT(FIELD_DIED) | FIELD_BIT(FIELD_AFTER);
+	int code = json_fields_only(&p->f, ~others, names,
+				    "'locks' with 'dead' or 'nested'");
+
+	p->req->job.action = JOB_CENSUS;
+	if (code == 0)
+		code = read_job(p);
+	if (code == 0 && p->req->job.dead.len == 0)
+		code = err_set(KV_EDATA, "'dead' must not be empty");
+	return code ? code : read_range(p);
+}
+
 static int read_locks(struct parse *p)
 {
 	bool jobs = false, results = false, died = false;
 	int code = json_field_bool(&p->f, FIELD_JOBS, &jobs);
 
+	if (p->f.have & (FIELD_BIT(FIELD_DEAD) | FIELD_BIT(FIELD_NESTED)))
+		return read_census(p);
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_RESULTS, &results);
 	if (code == 0)
@@ -636,7 +701,8 @@ static const struct op_rule {
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
 	{OP("push"),
 	 PREFIX | VALUE | VECTOR | FIELD_DEADLINE | WRITE |
-		 FIELD_BIT(FIELD_DELAY) | FIELD_BIT(FIELD_VALUES) | ITEMS,
+		 FIELD_BIT(FIELD_DELAY) | FIELD_BIT(FIELD_VALUES) | ITEMS |
+		 KEYS | FIELD_BIT(FIELD_FIRST),
 	 0, read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
 	{OP("rename"),
@@ -667,14 +733,15 @@ static const struct op_rule {
 		 FIELD_BIT(FIELD_HYBRID),
 	 0, read_search, OP_SEARCH_EMBEDDING, 0},
 	{OP("lock"),
-	 KEY | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) | TOKEN,
+	 KEY | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) | TOKEN |
+		 FIELD_BIT(FIELD_SLOTS),
 	 KEY | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_LOCK, 0},
 	{OP("unlock"),
 	 KEY | PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | TOKEN |
 		 FIELD_BIT(FIELD_IF_VERSION) | FIELD_BIT(FIELD_STATUS) |
 		 FIELD_BIT(FIELD_DIED) | FIELD_BIT(FIELD_HOLD) |
 		 FIELD_BIT(FIELD_TRIES) | FIELD_BIT(FIELD_NESTED) |
-		 FIELD_BIT(FIELD_RESULT),
+		 FIELD_BIT(FIELD_RESULT) | FIELD_BIT(FIELD_SLOTS),
 	 VALUE, read_unlock, OP_UNLOCK, 0},
 	{OP("take"),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) |
@@ -685,7 +752,8 @@ static const struct op_rule {
 	{OP("locks"),
 	 PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT) |
 		 FIELD_BIT(FIELD_JOBS) | FIELD_BIT(FIELD_RESULTS) |
-		 FIELD_BIT(FIELD_DIED) | FIELD_BIT(FIELD_AFTER) | STALE,
+		 FIELD_BIT(FIELD_DIED) | FIELD_BIT(FIELD_AFTER) | STALE |
+		 FIELD_BIT(FIELD_DEAD) | FIELD_BIT(FIELD_NESTED),
 	 0, read_locks, OP_LOCKS, 0},
 	{OP("floor"), STALE, 0, NULL, OP_FLOOR, 0},
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,

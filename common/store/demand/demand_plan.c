@@ -118,6 +118,11 @@ int demand_plan_keys(struct store *s, const struct request *req, bool *looks_up)
 	if (r == 0 && prunes(s, req) &&
 	    req->nchanges > s->demand->entries / WRITTEN_PART)
 		r = demand_listed(s, req->changes, req->nchanges);
+	/* Each deletion and edit looks for the state of a job, and finds none.
+	 */
+	if (r == 0 && req->nchanges > DEMAND_KEYS_MAX && !s->demand->overwrites)
+		r = demand_range(s, &(struct range){.prefix = slice_str(
+							    JOB_KEY_PREFIX)});
 	*looks_up = !s->demand->overwrites;
 	return r;
 }

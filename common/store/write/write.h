@@ -6,6 +6,7 @@
 
 #include "segment/prefix_tombstone.h"
 #include "store/read/read.h"
+#include "txn/lock_name.h"
 #include "txn/typed.h"
 
 /* The first key from `entry` on (empty: of all) whose end has come at `now`,
@@ -56,6 +57,10 @@ static inline bool stored_names_result(const struct stored_item *item)
 /* The lowest format whose readers understand the item. */
 static inline unsigned item_format(const struct stored_item *item)
 {
+	if (key_is_system(item->key) &&
+	    slice_has_prefix(item->key, slice_str(LOCK_KEY_PREFIX)) &&
+	    name_is_seat(item->key))
+		return FORMAT_6;
 	if (item->flags & ITEM_COMPRESSED || key_is_dictionary(item->key))
 		return FORMAT_4;
 	if (stored_names_result(item))

@@ -6,6 +6,7 @@
 setup() {
 	load ../support/helper
 	load ../support/waits
+	load ../support/stores
 	cd "$BATS_TEST_TMPDIR" || exit
 	export KV_DIR=s
 	mkfifo go held
@@ -141,4 +142,94 @@ is_new() { [ "$(kv-cache short echo new)" = new ]; }
 	key=$(printf %065536d 0)
 	assert_equal "$(kv-cache "$key" echo filled)" filled
 	assert_equal "$(kv-cache "$key" false)" filled
+}
+
+# stored_after KEY COMMAND... - prints what is stored once the command has run
+# while the cache was being filled.
+stored_after() {
+	local caller
+
+	kv-cache -t 60 "$1" sh -c 'echo >held; read -r _ <go; echo old' >out 3>&- &
+	caller=$!
+	await_fifo held >/dev/null
+	run -1 kv-get "$1"
+	"${@:2}" >/dev/null || [ $? = 1 ]
+	notify_fifo go
+	ended 0 "$caller"
+	assert_equal "$(cat out)" old
+	stored=$(kv-get "$1") || true
+	kv-del "$1" || true
+}
+
+set_and_delete() {
+	kv-set "$1" other
+	kv-del "$1"
+}
+
+delete_in_bulk() { kv-set --bulk --json <<<"{\"key\":\"$1\",\"delete\":true}"; }
+
+delete_many() { seq -f '{r}:%g' 20000 | kv-del --keys-from -; }
+
+replace_many() { seq -f $'{r}:x%g\t1' 20000 | kv-set --bulk --replace '{r}:'; }
+
+check_deletions() {
+	local deletion
+
+	for deletion in 'kv-del {r}:1' 'kv-del -f -p {r}:' 'kv-del -f -p {r}:1' \
+		'kv-del -f --chunk 9 -p {r}:' 'set_and_delete {r}:1' 'delete_in_bulk {r}:1' "$@"; do
+		# shellcheck disable=SC2086 # several words
+		stored_after '{r}:1' $deletion
+		assert_equal "$deletion: $stored" "$deletion: "
+	done
+	for deletion in 'kv-del {r}:' 'kv-del {r}:12' 'kv-del -f -p {r}:12'; do
+		# shellcheck disable=SC2086 # several words
+		stored_after '{r}:1' $deletion
+		assert_equal "$deletion: $stored" "$deletion: old"
+	done
+	run -1 kv-lock --list --json
+}
+
+# bats test_tags=quick
+@test "a deletion that covers the key keeps the running command's output from being stored" {
+	stored_after k kv-del k
+	assert_equal "$stored" ''
+}
+
+@test "so do deletions of all kinds and sizes, on a server and in a cluster" {
+	check_deletions
+	on_server
+	# shellcheck disable=SC2154 # the helper sets it
+	check_deletions delete_many replace_many "redis-cli -p $port del {r}:1"
+	in_ceph && return
+	stored_after k redis-cli -p "$port" flushall
+	assert_equal "$stored" ''
+	on_raft
+	check_deletions
+}
+
+while_down() {
+	kill_server
+	KV_ADDR='' "$@" -d s || true
+	start_server
+}
+
+@test "so does a deletion while the server is down" {
+	in_ceph && skip 'Ceph has no directory'
+	on_server
+	kv-set r:other x
+	stored_after r:1 while_down kv-del -f -p r:
+	assert_equal "$stored" ''
+	stored_after r:1 while_down kv-del r:1
+	assert_equal "$stored" ''
+	stored_after r:1 while_down kv-del -f -p s:
+	assert_equal "$stored" old
+}
+
+@test "under nohup, a hangup does not keep the output from being stored" {
+	nohup kv-cache k sh -c 'echo >held; read -r _ <go; echo value' >out 2>&1 3>&- &
+	await_fifo held
+	kill -HUP $!
+	notify_fifo go
+	ended 0 $!
+	assert_equal "$(kv-get k)" value
 }

@@ -64,7 +64,8 @@ assert_tree_is_clean() {
 	# On a terminal, where a value is followed by a newline.
 	run -0 script -qec 'stty -opost; bash -uo pipefail ../commands' /dev/null 3>&-
 	# A slow step draws a progress line, and erases it.
-	sed 's/\r[^\r]*\x1b\[K//g; /^kv-serve: /d' <<<"$output" | diff ../promised -
+	sed 's/\r[^\r]*\x1b\[K//g; /^kv-serve: /d; s/left, in [0-9]*s$/left, in 0s/' <<<"$output" |
+		diff ../promised -
 	await_exit build/things
 	assert_tree_is_clean
 }

@@ -86,7 +86,7 @@ start_gated() {
 	start_server
 	kv-set job:1 first
 	run -1 kv-queue work --tries 1 --dead dead: job: false
-	assert_output "kv-queue: job 'job:1' failed with status 1: moved to 'dead:1' after attempt 1"
+	assert_line -n 0 "kv-queue: job 'job:1' failed with status 1: moved to 'dead:1' after attempt 1"
 	kv-set job:1 second
 	run -1 kv-queue work --tries 1 --dead dead: job: false
 	run -0 kv-get --prefix ''
@@ -301,7 +301,7 @@ dead:2 ready 0 0 null true'
 
 @test "options and members that make no sense are refused" {
 	start_server
-	for options in '--dead d' '--tries 0 --dead d' '-P 0' '-P 1025' \
+	for options in '--tries 0 --dead d' '-P 0' '-P 1025' \
 		'--tries 1 --dead job:dead' '--tries 1 --dead jo' '--drain KILL' --json; do
 		# shellcheck disable=SC2086 # several words
 		run -2 kv-queue work $options job: true

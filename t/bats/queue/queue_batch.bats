@@ -378,7 +378,7 @@ has_connections() { [ "$(server_info connections)" = "$1" ]; }
 	printf '%s\n' new 'done' "$odd" $'b\xfe' "$quoted" dead failed waiting new elsewhere nested junk |
 		kv-queue add --lines --new --results done: q: >keys
 	assert_equal "$(wc -l <keys)" 6
-	run -0 kv-queue work --arg q: echo
+	run -0 --separate-stderr kv-queue work --ignore-dead --arg q: echo
 	assert_output "$(printf '%s\n' waiting new $'b\xfe' failed elsewhere nested junk)"
 	run -0 kv-queue add --new q: 'done'
 	assert_output --regexp '^q:'
@@ -562,10 +562,10 @@ add_at_once() {
 		eventually has_waiters $n
 		kill -KILL "$doomed"
 		ended 1 "$worker"
-		assert_equal "$(cat err)" "kv-queue: a job's worker died: moved to 'dead:q:$n'"
+		assert_regex "$(cat err)" "^kv-queue: $n jobs? w.* given up: .*retry q:"
 	done
 	kv-set q:3 x
-	run -0 kv-queue work --halt --tries 1 q: true
+	run -0 kv-queue work --halt --ignore-dead --tries 1 q: true
 	assert_output ''
 }
 
@@ -608,12 +608,15 @@ kill_in_job() {
 	kill -KILL "${servers[-1]}"
 }
 
+# halting ARGUMENT... - starts a worker that fails only for new deaths.
+halting() { worker --halt --ignore-dead "$@"; }
+
 @test "a worker's death is reported only in its queue, though others share --dead" {
 	local queue key dead=(--tries 1 --dead failed:)
 
 	for queue in sms: mail:bulk: mail:; do
 		kv-set mail:0 x
-		worker --halt "${dead[@]}" mail: sh -c 'echo >held; read -r _ <go'
+		halting "${dead[@]}" mail: sh -c 'echo >held; read -r _ <go'
 		await_fifo held
 		key=$(kv-queue add $queue x)
 		kill_in_job "${dead[@]}" $queue
@@ -664,7 +667,7 @@ deaths_after() {
 	assert_equal "$(deaths_after "$version" | jq -c '[.count, .items]')" '[0,[]]'
 
 	kv-set q:b x
-	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	kv-set q:c x
 	kill_in_job --tries 1 q:
@@ -680,7 +683,7 @@ deaths_after() {
 	kill_in_job --tries 1 q:
 	eventually kv-queue list dead:q:
 	kv-set q:a x
-	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	kv-queue retry q:
 	kill_in_job --tries 1 q:
@@ -699,7 +702,7 @@ deaths_after() {
 	kv-set q:b next
 	stop_server
 	run -69 kv-queue work -t 0.1 --tries 1 q: cat
-	worker -t 60 --tries 1 q: cat
+	halting -t 60 --tries 1 q: cat
 	start_server
 	ended 0 "$worker"
 	assert_equal "$(cat out err)" next
@@ -709,7 +712,7 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 
 @test "the death of a worker on the dead letters does not fail the queue's worker" {
 	printf '%s\tx\n' q:a dead:q:old | kv-set --bulk
-	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	kill_in_job dead:q:
 	eventually has_died dead:q:
@@ -725,11 +728,11 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 		kv-queue work --tries 1 q: sh -c "echo >held; exec sleep 600" &
 		timeout 60 cat held
 		kill -KILL $!
-		kv-queue wait -w 60 q:
+		kv-queue wait --ignore-dead -w 60 q:
 		kv-get dead:q:a
 		kv-set q:b x
 		kv-cluster down n1
-		kv-queue work -d "$KV_CLUSTER" -t 60 --tries 1 q: true &
+		kv-queue work -d "$KV_CLUSTER" -t 60 --halt --ignore-dead --tries 1 q: true &
 		kv-cluster up n1
 		wait $!' 3>&-
 }
@@ -737,7 +740,7 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 @test "a death in a nested queue does not fail the outer queue's worker" {
 	kv-set q:a x
 	kv-queue add q:inner: x
-	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	kill_in_job --tries 1 q:inner:
 	eventually has_died dead:q:inner:
@@ -753,13 +756,13 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 		eventually exists "dead:q:$key"
 	done
 	kv-set q:c x
-	run -0 kv-queue work --tries 1 q: true
+	run -0 kv-queue work --halt --ignore-dead --tries 1 q: true
 	assert_output ''
 }
 
 @test "a dead letter that is running, and may go back to its queue, is no death" {
 	kv-set q:a x
-	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	kv-set dead:q:old y
 	kv-queue work --tries 1 --dead q: dead:q: sh -c 'echo >held; exec sleep 600' 3>&- &
@@ -772,7 +775,7 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 
 @test "a death in a nested queue fails a worker that has --nested" {
 	kv-set q:a x
-	worker --nested --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting --nested --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	key=$(kv-queue add q:inner: x)
 	kill_in_job --tries 1 q:inner:
@@ -788,7 +791,7 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 	printf '%s\tx\n' q:a q:b | kv-set --bulk
 	kill_in_job --tries 1 q:
 	eventually exists dead:q:a
-	worker --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	# Only a later death makes the server look at the dead letters.
 	kv-set q:c x
@@ -806,7 +809,7 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 	start_server
 	seq 1001 | kv-queue add --lines --delay 1h "dead:$queue" >/dev/null
 	kv-set "${queue}a" x
-	worker --tries 1 "$queue" sh -c 'echo >held; read -r _ <go'
+	halting --tries 1 "$queue" sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	kv-set "${queue}b" x
 	kill_in_job --tries 1 "$queue"
@@ -838,7 +841,7 @@ has_died() { [ "$(kv-queue list "$1" | cut -f 4)" = died ]; }
 	export KV_ADDR=127.0.0.1:${ports[n3]}
 	eventually kv-cluster transfer n1
 	kv-set q:a x
-	worker -t 60 --lease 600 --tries 1 q: sh -c 'echo >held; read -r _ <go'
+	halting -t 60 --lease 600 --tries 1 q: sh -c 'echo >held; read -r _ <go'
 	await_fifo held
 	eventually kv-cluster transfer n2
 	kv-set q:b x

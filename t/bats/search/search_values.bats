@@ -151,7 +151,6 @@ check_mistakes() {
 	check_readings
 }
 
-# bats test_tags=quick
 @test "words sort last, and bands, times and units by their numbers" {
 	check_orders
 }
@@ -161,7 +160,6 @@ check_mistakes() {
 	check_blanks
 }
 
-# bats test_tags=quick
 @test "a question that cannot be evaluated is refused" {
 	check_mistakes
 }

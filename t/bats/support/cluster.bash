@@ -10,7 +10,7 @@
 # shellcheck disable=SC2034,SC2154 # suites and bats use and set them
 
 declare -gA ports pids # load is a function
-protocol=11            # the highest that this release has
+protocol=12            # the highest that this release has
 
 # plan_cluster N - ports and the list of members for n1 to nN, and a secret.
 plan_cluster() {

@@ -21,6 +21,7 @@ static const struct {
 	enum capability capability;
 } rows[] = {
 	{"locks", CAN_LOCK},
+	{"shared locks", CAN_SHARE},
 	{"job queues", CAN_QUEUE},
 	{"fenced writes", CAN_FENCE},
 	{"changing a TTL", CAN_TOUCH},

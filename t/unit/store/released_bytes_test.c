@@ -19,6 +19,7 @@
 #include "segment/manifest.h"
 #include "store/log/store_log.h"
 #include "store/register.h"
+#include "txn/lock_name.h"
 #include "types/part.h"
 
 #include <inttypes.h>
@@ -66,6 +67,11 @@ static const struct {
 	{"kv.raft", 11, 0x4f21cd6086e4c141},
 	{"founding", 11, 0xf6dac36f605d4713},
 	{"job result", 5, 0xedf9a183ff57d0ff},
+	{"vector change", 12, 0x1aba7fc9cedcfc00},
+	{"messages", 12, 0x911b2ea719a84cc8},
+	{"kv.raft", 12, 0x1559b73afddfad36},
+	{"founding", 12, 0xd4a2348eaecf6cb6},
+	{"seat", 6, 0xd5ef9fa82776b184},
 	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 
@@ -267,6 +273,23 @@ static void a_job_that_will_have_a_result(void)
 	check_store(disk, s, "job result", FORMAT_5);
 }
 
+static void a_seat_of_a_shared_lock(void)
+{
+	struct simfs *disk = simfs_new(0);
+	struct store *s =
+		create(disk, (struct store_options){.log_keep = 1 << 20});
+	const struct slice holder = slice_str("holder");
+	char room[1 + SEAT_SUFFIX_BYTES];
+
+	write_one(s, (struct request){.op = OP_LOCK, .ttl_ms = 1000},
+		  (struct change){
+			  .key = seat_name((struct seat){slice_str("l"), 3},
+					   holder, room),
+			  .value = holder});
+	write_all(s);
+	check_store(disk, s, "seat", FORMAT_6);
+}
+
 static void the_files_and_entries_of_a_raft_log(void)
 {
 	struct simfs *disk = simfs_new(0);
@@ -410,6 +433,6 @@ static void the_messages_between_nodes(void)
 TEST_MAIN(T(the_files_of_a_solo_store), T(a_prefix_tombstone_and_its_index),
 	  T(a_vector_on_disk_and_between_nodes),
 	  T(a_stream_with_a_consumer_group), T(a_job_that_will_have_a_result),
-	  T(the_files_and_entries_of_a_raft_log),
+	  T(a_seat_of_a_shared_lock), T(the_files_and_entries_of_a_raft_log),
 	  T(the_files_of_a_masterless_node), T(the_head_of_a_compacted_segment),
 	  T(the_raft_state_of_each_protocol), T(the_messages_between_nodes))
