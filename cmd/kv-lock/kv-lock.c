@@ -121,8 +121,8 @@ static int check_options(struct job *job, size_t n, char **operands)
 	else if (h->hold_ms != 0 && job->list)
 		why = "--hold cannot be combined with --list";
 	else if (job->shares + job->has_slots + (job->list || job->release) > 1)
-		why = "--shared and --slots exclude each other, --list and "
-		      "--release";
+		why = "--shared, --slots, --list and --release are mutually "
+		      "exclusive";
 	if (why != NULL)
 		return err_set(KV_EUSAGE, "%s", why);
 	h->slots = job->shares ? SLOTS_ANY : h->slots;

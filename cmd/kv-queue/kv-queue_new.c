@@ -168,7 +168,10 @@ static int note_job(void *arg, const struct item *item)
 		fate->is_queued = true;
 		fate->queued_as = hash_after(s->queue.prefix, item->key);
 	} else if (stranger->len == 0) {
-		buf_append_slice(stranger, item->key);
+		char key[KEY_TEXT_MAX], value[KEY_TEXT_MAX];
+
+		buf_printf(stranger, "'%s' (%s)", key_text(item->key, key),
+			   key_text(item->value, value));
 	}
 	return buf_failed(stranger) ? err_no_memory("a key") : 0;
 }
@@ -318,16 +321,17 @@ int job_survey_choose(const struct job_survey *survey,
 		      const struct change *jobs, size_t n, struct buf *added,
 		      struct buf *deleted)
 {
-	char text[KEY_TEXT_MAX];
 	struct buf runs = {0};
 	bool failed;
 
 	if (choice->replaces && survey->stranger.len != 0)
 		return err_set(KV_EDATA,
 			       "the queue holds jobs that are not in the "
-			       "input, such as '%s': "
-			       "finish or delete them, or use another prefix",
-			       key_text(buf_slice(&survey->stranger), text));
+			       "input, such as %.*s: add their lines to "
+			       "the input, remove them with 'kv-queue cancel', "
+			       "or use another prefix",
+			       (int)survey->stranger.len,
+			       survey->stranger.data);
 	for (size_t i = 0; i < n; i++) {
 		const struct job_fate *fate = &survey->fates[i];
 		const bool is_to_run = !fate->is_repeat &&

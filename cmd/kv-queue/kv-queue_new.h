@@ -36,8 +36,8 @@ struct job_fate {
 /* Starts as zeros. */
 struct job_survey {
 	struct job_fate *fates; /* one for each value */
-	struct buf stranger; /* the key of a job with another value, if any */
-	struct buf remains;  /* the results and dead letters of the values */
+	struct buf stranger;	/* describes a job with another value, if any */
+	struct buf remains;	/* the results and dead letters of the values */
 	struct arena keys;
 };
 

@@ -25,6 +25,7 @@
 
 void tally_init(struct tally *tally)
 {
+	memset(tally, 0, sizeof(*tally));
 	printing_init(&tally->printing);
 	printing_init(&tally->turn);
 }
@@ -41,8 +42,11 @@ static struct command *waiting;
 
 static void exit_drained(void)
 {
-	_exit(worker->tally->given_up != 0 && !worker->is_batch ? EXIT_FAILURE
-								: EXIT_SUCCESS);
+	/* Only a supervisor is left to judge a batch. */
+	const bool has_failed = worker->is_batch ? !each_is_supervised(worker)
+						 : worker->tally->given_up != 0;
+
+	_exit(has_failed ? EXIT_FAILURE : EXIT_SUCCESS);
 }
 
 static void on_drain(int sig)

@@ -160,7 +160,7 @@ struct each {
  * reach neither them nor their jobs. */
 static inline bool each_is_supervised(const struct each *each)
 {
-	return each->workers > 1 || each->shows_progress || each->is_batch ||
+	return each->workers > 1 || each->shows_progress ||
 	       ((each->has_drain || each->groups || each->limit_ms != 0) &&
 		terminal_exists());
 }

@@ -376,7 +376,9 @@ static enum reaper_event poll_command(struct run *run)
 				"", program_invocation_short_name,
 				"the command has stopped: it cannot use "
 				"the terminal with -P, --progress, --drain, "
-				"--group or --time-limit, or without /proc");
+				"--group or --time-limit, or without /proc; "
+				"kv-queue run shows progress unless its "
+				"standard error is redirected");
 	}
 	return event;
 }

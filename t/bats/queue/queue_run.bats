@@ -84,7 +84,7 @@ check_resume() {
 	kv-queue add '{q}:' leftover
 	kv-queue add '{q}:inner:' nested
 	batch 65 '' 'a b'
-	assert_regex "$stderr" 'not in the input'
+	assert_regex "$stderr" 'not in the input.*\(leftover\)'
 	batch 0 'a leftover' 'a leftover'
 }
 
@@ -127,9 +127,28 @@ check_resume() {
 }
 
 @test "a line that kills its worker is not run for ever" {
-	run -1 kv-queue run q: sh -c 'echo "$1" >>ran; kill -KILL $PPID' sh <<<x
+	run -1 kv-queue run -P 2 q: sh -c 'echo "$1" >>ran; kill -KILL $PPID' sh <<<x
 	assert_output --partial 'failed with status 137: x'
 	assert_equal "$(cat ran)" x
+}
+
+@test "without progress, a command can read the terminal" {
+	cat >ask <<-'END'
+		echo x | kv-queue run q: sh -c 'read -r answer </dev/tty; echo "$answer" >got' sh 2>err
+	END
+	timeout 60 script -qec 'sh ask' /dev/null <<<secret 3>&-
+	assert_equal "$(cat got)" secret
+}
+
+@test "a batch that is drained while it waits has failed" {
+	on_server
+	for workers in 1 2; do
+		kv-queue run --delay 1h -P $workers q: true <<<x 3>&- &
+		eventually has_waiters $workers
+		kill -URG $!
+		ended 1 $!
+		eventually has_waiters 0
+	done
 }
 
 @test "a second command with --resume shares the work" {
