@@ -173,7 +173,10 @@ static int note_changes(struct txn *t, const struct request *req)
 	for (size_t i = 0; i < req->nchanges && r == 0; i++) {
 		const struct change *c = &req->changes[i];
 
-		if (c->kind == CHANGE_DELETE)
+		/* A key that has a version needs no filling. In Ceph, the
+		 * lookups would double the reads of a move of many keys. */
+		if (c->kind == CHANGE_DELETE &&
+		    !(t->ops->has_tags && c->condition == KV_IF_VERSION))
 			r = fill_invalidate(t, c->key);
 		else if (c->condition == KV_IF_VERSION)
 			r = op_keep_delay(t, c);

@@ -260,7 +260,7 @@ die_in() {
 	done
 	die_in '{q}:old'
 	kv-set '{q}:a' x
-	kv-queue work --tries 1 '{q}:' sh -c 'echo >held; read -r _ <go' 2>err 3>&- &
+	kv-queue work --halt --ignore-dead --tries 1 '{q}:' sh -c 'echo >held; read -r _ <go' 2>err 3>&- &
 	worker=$!
 	servers+=("$worker")
 	await_fifo held
@@ -278,4 +278,33 @@ die_in() {
 	refute_output --partial died
 	assert_equal "$(talk "{$list,\"after\":\"$version\"}" | jq .count)" 0
 	assert_equal "$(talk '{"op":"locks","from":"dead:{q}:n","died":true}' | jq -c '[.items[].value]')" '["{q}:new","{q}:old"]'
+}
+
+@test "batches, delays and caches work within a hash tag, and locks are not shared" {
+	start_two
+	run -1 kv-queue run '{q}:' test 2 != < <(seq 3)
+	run -1 at_t kv-queue wait '{q}:'
+	assert_output --partial '1 job was given up'
+	run -0 at_t kv-queue run --resume '{q}:' echo < <(seq 3)
+	assert_output 2
+	kv-queue wait '{q}:'
+
+	kv-edit --set n=2 "$(kv-queue add --delay 1h '{q}:' '{"n":1}')"
+	kv-queue add '{q}:' second
+	kv-queue add --first '{q}:' first
+	assert_equal "$(at_t kv-queue work -n --arg '{q}:' echo | xargs)" 'first second'
+
+	for deletion in '{c}:1' '-f -p {c}:' '{c}:other'; do
+		kv-cache '{c}:1' sh -c 'echo >held; read -r _ <go; echo old' 3>&- &
+		await_fifo held
+		# shellcheck disable=SC2086 # several words
+		run -1 at_t kv-del $deletion
+		notify_fifo go
+		ended 0 $!
+		[ "$deletion" = '{c}:other' ] || run -1 kv-get '{c}:1'
+	done
+	assert_equal "$(kv-get '{c}:1')" old
+
+	run -2 kv-lock --slots 2 '{l}' true
+	assert_output --partial 'not supported in Ceph'
 }

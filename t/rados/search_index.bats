@@ -126,7 +126,8 @@ rebuilds() {
 		other 'red' | kv-set --bulk
 	assert_equal "$(found red)" 'doc:1 text:1'
 	assert_equal "$(found -d t red)" note:1
-	assert_equal "$(found --prefix d red)" doc:1
+	run -2 kv-search --prefix d red
+	assert_output --partial "does not index all keys under 'd'"
 	run -2 kv-search --prefix note: red
 	assert_output --partial "does not index keys that begin with 'note:'"
 	assert_equal "$(kv-search --like note:1 -n 1 | cut -f 1)" doc:1

@@ -73,6 +73,7 @@ start_gated() {
 
 # bats test_tags=quick
 @test "only a take with a limit of tries asks for a renewal" {
+	! in_ceph || skip 'in Ceph, a renewal is a write'
 	start_server
 	kv-set job:1 x
 	kv-set job:2 x
@@ -147,6 +148,7 @@ $late delayed 0 0 null false"
 }
 
 @test "a delay can be set without a server, and survives a restore" {
+	! in_ceph || skip 'a store in Ceph has no directory'
 	soon=$(kv-set -d "$store" --unique --delay 0.2 job: soon)
 	late=$(kv-set -d "$store" --unique --delay 3600 job: late)
 	kv-get -d "$store" --dump >dump

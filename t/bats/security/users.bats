@@ -57,6 +57,7 @@ start_guarded() {
 
 # bats test_tags=quick
 @test "a rename needs the rights to read and write the old name, and write the new" {
+	! in_ceph || skip 'these names share no hash tag'
 	add_user drop w:drop: rw:app:
 	start_guarded
 	printf '%s\t1\n' app:x config:x drop:x | kv-set --bulk
@@ -81,6 +82,7 @@ start_guarded() {
 }
 
 @test "a store of unknown ID may be the archive's own, so several writes need --at" {
+	! in_ceph || skip 'a front end tells every user its store'
 	add_user writer rw:
 	head -c 20000000 /dev/urandom | kv-set -d other large -
 	kv-backup -d other archive
@@ -93,6 +95,7 @@ start_guarded() {
 }
 
 @test "a user who cannot read replaces a prefix from a dump or an archive" {
+	! in_ceph || skip 'a front end tells every user its store'
 	add_user drop w:
 	kv-set -d other p:a 1
 	kv-get -d other --dump >dump
@@ -110,6 +113,7 @@ start_guarded() {
 
 # bats test_tags=quick
 @test "a restore over keys names the right that it lacks" {
+	! in_ceph || skip 'a full backup of Ceph needs no admin'
 	add_user writer rw:
 	start_guarded
 	kv-set app:x good
@@ -139,6 +143,7 @@ start_guarded() {
 }
 
 @test "only an admin may inject sync failures" {
+	! in_ceph || skip 'a front end syncs nothing'
 	start_guarded
 	as deploy kv-set app:x 1
 	run -77 as deploy kv-set --debug-unreliable app:x 2

@@ -62,6 +62,9 @@ if [ -n "${KV_TEST_POOL:-}" ]; then
 	kv-del() { command kv-del --per-tag "$@"; }
 fi
 
+# in_ceph - whether servers are front ends of a store in Ceph.
+in_ceph() { [ -n "${KV_TEST_POOL:-}" ]; }
+
 # serve_if_in_ceph - then "-d s" leads there, in suites without a server.
 serve_if_in_ceph() {
 	[ -z "${KV_TEST_POOL:-}" ] || start_server

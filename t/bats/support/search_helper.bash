@@ -5,8 +5,6 @@
 # So one is started at once, and start_server replaces it.
 # shellcheck disable=SC2154 # the helper sets variables
 
-in_ceph() { [ -n "${KV_TEST_POOL:-}" ]; }
-
 if in_ceph; then
 	start_server() {
 		! kill -0 "$server" 2>/dev/null || stop_server
