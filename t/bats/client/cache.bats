@@ -207,6 +207,14 @@ check_deletions() {
 	check_deletions
 }
 
+@test "a deletion in chunks finds the running command behind many other locks" {
+	on_server
+	seq -f '{"op":"lock","key":"{r}:0%g","value":"other","ttl":600}' 1001 | talk >/dev/null
+	assert_equal "$(kv-lock --list '{r}:' | wc -l)" 1001
+	stored_after '{r}:1' kv-del -f --chunk 9 -p '{r}:'
+	assert_equal "$stored" ''
+}
+
 while_down() {
 	kill_server
 	KV_ADDR='' "$@" -d s || true

@@ -201,6 +201,16 @@ check_edits() {
 	assert_equal "$(kv-queue list many: | cut -f 2 | uniq -c | xargs)" '20000 delayed'
 }
 
+# A listing rounds the time to seconds, but the lock's value has milliseconds.
+@test "an edit does not start the delay again" {
+	on_server
+	delay() { talk '{"op":"locks","prefix":"q:"}' | jq -en 'input.items[0].value'; }
+	key=$(kv-queue add --delay 7d q: '{"n":1}')
+	before=$(delay)
+	kv-edit --set n=2 "$key"
+	assert_equal "$(delay)" "$before"
+}
+
 @test "an edited job still runs when it is due" {
 	kv-edit --set n=2 "$(kv-queue add --delay 0.5 q: '{"n":1}')"
 	assert_equal "$(kv-queue work q: cat)" '{"n":2}'

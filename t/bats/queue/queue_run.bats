@@ -88,6 +88,14 @@ check_resume() {
 	batch 0 'a leftover' 'a leftover'
 }
 
+@test "the results of other queues are neither skipped nor replaced" {
+	kv-queue run '{q}:inner:' true <<<a
+	kv-queue run --results 'done:{q}:' '{q}other:' true <<<b
+	batch 0 'a b' 'a b' --resume
+	batch 0 'a b' 'a b'
+	assert_equal "$(kv-get -c -p 'done:')" 4
+}
+
 @test "a cancelled or expired line has failed" {
 	touch a.slow
 	start_batch 'a b c'
@@ -124,6 +132,19 @@ check_resume() {
 		kv-queue wait '{q}:'
 		kv-del -f -p 'done:{q}:'
 	done
+}
+
+@test "a line is also run if the worker that died with it kept no results" {
+	on_server
+	printf '%s\n' a b | kv-queue add --lines '{q}:'
+	talk '{"op":"take","prefix":"{q}:","value":"lost","ttl":600,"tries":1,"dead":"dead:{q}:"}'
+	touch b.slow
+	start_batch 'a b' --resume
+	talk '{"op":"unlock","prefix":"{q}:","value":"lost","died":true}'
+	notify_fifo go
+	ended 0 "$runner"
+	assert_equal "$(xargs <out)" 'b a'
+	kv-queue wait '{q}:'
 }
 
 @test "a line that kills its worker is not run for ever" {

@@ -1,6 +1,6 @@
 /*
- * shared_locks_test.c - random requests for one shared lock get what a simple
- * model grants them, in the same order.
+ * shared_locks_test.c - requests for one shared lock get what a simple model
+ * grants them, in the same order.
  */
 #include "base/random.h"
 #include "check/simfs/simfs.h"
@@ -156,20 +156,33 @@ static void compare(void)
 	}
 }
 
+static struct simfs *set_up(void)
+{
+	struct simfs *sim = simfs_new(0);
+
+	CHECK(sim != nullptr);
+	CHECK_INT(store_open(&store, "s",
+			     &(struct store_options){.fs = simfs_fs(sim),
+						     .create = true}),
+		  0);
+	locks_init(&locks, run, nullptr);
+	store_watch(store, locks_key_changed, &locks);
+	memset(clients, 0, sizeof(clients));
+	return sim;
+}
+
+static void tear_down(struct simfs *sim)
+{
+	locks_end(&locks);
+	CHECK_INT(store_close(store), 0);
+	simfs_free(sim);
+}
+
 static void grants_follow_the_one_rule_in_order_of_arrival(void)
 {
 	for (unsigned round = 1; round <= test_rounds(20); round++) {
-		struct simfs *sim = simfs_new(0);
+		struct simfs *sim = set_up();
 
-		CHECK(sim != nullptr);
-		CHECK_INT(
-			store_open(&store, "s",
-				   &(struct store_options){.fs = simfs_fs(sim),
-							   .create = true}),
-			0);
-		locks_init(&locks, run, nullptr);
-		store_watch(store, locks_key_changed, &locks);
-		memset(clients, 0, sizeof(clients));
 		seed = round;
 		for (unsigned step = 0; step < 500; step++) {
 			struct client *c =
@@ -185,10 +198,41 @@ static void grants_follow_the_one_rule_in_order_of_arrival(void)
 		}
 		for (struct client *c; (c = first_waiter()) != nullptr;)
 			leave(c);
-		locks_end(&locks);
-		CHECK_INT(store_close(store), 0);
-		simfs_free(sim);
+		tear_down(sim);
 	}
 }
 
-TEST_MAIN(T(grants_follow_the_one_rule_in_order_of_arrival))
+static void wait_for_lock(struct client *c, uint64_t wait_ms)
+{
+	ask(c, (struct request){
+		       .op = OP_LOCK, .ttl_ms = LONG_MS, .wait_ms = wait_ms});
+}
+
+/* A long wait consists of many requests, and readers could starve the writer if
+ * they got in between two of them. */
+static void readers_do_not_pass_a_writer_that_has_yet_to_ask_again(void)
+{
+	constexpr uint64_t SHORT_MS = 100;
+	struct client first = {"first", .slots = SLOTS_ANY};
+	struct client second = {"second", .slots = SLOTS_ANY};
+	struct client writer = {"writer", .slots = 1};
+	struct client late = {"late", .slots = SLOTS_ANY};
+	struct simfs *sim = set_up();
+
+	wait_for_lock(&first, 0);
+	wait_for_lock(&second, 0);
+	wait_for_lock(&writer, SHORT_MS);
+	wait_for_lock(&late, LONG_MS);
+	locks_tick(&locks, now += SHORT_MS);
+	ask(&first, (struct request){.op = OP_UNLOCK});
+	CHECK(late.token == 0);
+	wait_for_lock(&writer, LONG_MS);
+	ask(&second, (struct request){.op = OP_UNLOCK});
+	CHECK(writer.token != 0 && late.token == 0);
+	ask(&writer, (struct request){.op = OP_UNLOCK});
+	CHECK(late.token != 0);
+	tear_down(sim);
+}
+
+TEST_MAIN(T(grants_follow_the_one_rule_in_order_of_arrival),
+	  T(readers_do_not_pass_a_writer_that_has_yet_to_ask_again))
