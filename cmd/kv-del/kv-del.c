@@ -223,10 +223,8 @@ static int ask_person(struct job *job)
 	uint64_t count;
 	int r = count_prefix(job, &count);
 
-	if (r != 0)
+	if (r != 0 || count == 0) /* a running kv-cache may be covered */
 		return r;
-	if (count == 0)
-		return KV_ENOTFOUND;
 	job->total = count;
 	buf_init(&shown);
 	if (job->database.chosen)

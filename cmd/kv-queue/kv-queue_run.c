@@ -13,14 +13,22 @@
 
 #include <stdlib.h>
 
+constexpr unsigned ROUNDS_MAX = 100;
+
 struct batch_run {
 	struct holder *holder;
 	const struct add_options *how;
 	struct new_jobs lines;
-	bool resumes, is_first_round;
+	bool resumes;
+	unsigned round;
 	bool *is_inherited; /* by line: it was in the queue before this round */
 	size_t inherited;
 };
+
+static bool has_succeeded(const struct job_fate *f)
+{
+	return f->has_succeeded && !f->is_queued;
+}
 
 static bool was_killed_earlier(const struct batch_run *b, size_t line,
 			       const struct job_fate *f)
@@ -32,8 +40,8 @@ static bool was_killed_earlier(const struct batch_run *b, size_t line,
 static bool is_to_run(void *arg, size_t line, const struct job_fate *f)
 {
 	struct batch_run *b = arg;
-	const bool runs = b->is_first_round ? !(b->resumes && f->has_succeeded)
-					    : was_killed_earlier(b, line, f);
+	const bool runs = b->round == 0 ? !(b->resumes && has_succeeded(f))
+					: was_killed_earlier(b, line, f);
 
 	b->is_inherited[line] = f->is_queued;
 	b->inherited += f->is_queued;
@@ -71,13 +79,16 @@ static int read_fates(const struct batch_run *b, struct job_survey *survey)
 	return r;
 }
 
+/* Another command that shares the work may have added a line again. */
 static bool needs_round(const struct batch_run *b, const struct job_fate *fates)
 {
-	const struct tally *tally = b->holder->each.tally;
+	const struct holder *h = b->holder;
 
-	for (size_t i = 0; i < b->lines.n; i++)
-		if (was_killed_earlier(b, i, &fates[i]))
-			return !tally->draining;
+	for (size_t i = 0; i < b->lines.n && b->round < ROUNDS_MAX; i++)
+		if (was_killed_earlier(b, i, &fates[i]) ||
+		    (fates[i].is_queued && h->wait_ms == UINT64_MAX))
+			return h->each.tally == nullptr ||
+			       !h->each.tally->draining;
 	return false;
 }
 
@@ -103,7 +114,7 @@ static int report(const struct batch_run *b, const struct job_fate *fates)
 		const struct job_fate *f = &fates[i];
 
 		distinct += !f->is_repeat;
-		if (f->is_repeat || (f->has_succeeded && !f->is_queued))
+		if (f->is_repeat || has_succeeded(f))
 			continue;
 		failed++;
 		buf_printf(&out.buf, "%s: ", program_invocation_short_name);
@@ -132,7 +143,7 @@ static int run_rounds(struct batch_run *b)
 		struct job_survey survey = {};
 		const int r = read_fates(b, &survey);
 
-		b->is_first_round = false;
+		b->round++;
 		again = r == 0 && needs_round(b, survey.fates);
 		if (!again)
 			status = r != 0 ? program_fail(r)
@@ -144,8 +155,7 @@ static int run_rounds(struct batch_run *b)
 
 int run_batch(struct holder *h, const struct add_options *how, bool resumes)
 {
-	struct batch_run b = {h, how, .resumes = resumes,
-			      .is_first_round = true};
+	struct batch_run b = {h, how, .resumes = resumes};
 	int r = new_jobs_read(&b.lines, h->queue.prefix, "-", how), status = 0;
 
 	b.is_inherited = calloc(b.lines.n + 1, sizeof(*b.is_inherited));

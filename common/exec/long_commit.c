@@ -220,6 +220,11 @@ static int validate(struct long_txn *l, bool *answered)
 	if (l->x.pinned != NULL && has_lost_its_version(l))
 		l->x.pinned->view.has_changed = true;
 	r = long_is_outdated(l) ? KV_EUNAVAILABLE : 0;
+	if (r == 0 && l->x.txn.keeps_delays) {
+		op_drop_ended_delays(&l->x.txn);
+		l->write.planned = l->write.n = l->x.txn.writes.n;
+		r = l->x.txn.failed;
+	}
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&l->x, req, answered);
 	if (r != 0 || *answered || req->lock.len == 0)

@@ -758,10 +758,34 @@ int op_keep_delay(struct txn *t, const struct change *c)
 			       delay.ttl_ms);
 		if (r == 0)
 			r = job_states_create(t, c, 1);
+		t->keeps_delays = true;
 	}
 	txn_restrict(t, before);
 	(void)pass_damage(t, true);
 	return r != 0 ? r : t->failed;
+}
+
+void op_drop_ended_delays(struct txn *t)
+{
+	const struct txn_access before = txn_unrestrict(t, true);
+	struct write_set *w = &t->writes;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < w->n; i++) {
+		const struct change *c = &w->list[i];
+		struct item lock;
+
+		if (key_is_system(c->key) &&
+		    slice_has_prefix(c->key, slice_str(LOCK_KEY_PREFIX)) &&
+		    !(t->ops->get(t, c->key, &lock) &&
+		      slice_eq(lock.value, c->value)))
+			i++; /* the job's state follows its lock */
+		else
+			w->list[kept++] = *c;
+	}
+	write_set_shrink(w, kept);
+	txn_restrict(t, before);
+	(void)pass_damage(t, true);
 }
 
 /* Counts an attempt, unless the take is a repeated one. A job that could not be

@@ -144,6 +144,10 @@ int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 /* A write that depends on the version of a delayed job edits it, so the delay
  * goes on. Any other makes a new job. */
 int op_keep_delay(struct txn *t, const struct change *c);
+/* For a transaction that commits later than it has read: a job that has fallen
+ * due since then keeps no delay, and a worker that has taken it keeps its lock.
+ */
+void op_drop_ended_delays(struct txn *t);
 
 /* ---- push.c, scan.c, search.c, info.c: for the table ---- */
 

@@ -157,14 +157,15 @@ struct txn {
 	 * reads, so that the right to write a key is enough to look at it; it
 	 * is to write all keys that it looks at. */
 	bool tells_nothing, writes_all;
-	bool clears;	  /* see txn_delete_prefix() */
-	bool paused;	  /* see txn_pause() */
-	bool has_vectors; /* a change with a vector was made */
-	bool uses_types;  /* ... a typed one, or one in a numbered database */
-	bool wrong_type;  /* see txn_refuse_type() */
-	bool indivisible; /* it has several operations */
-	bool keys_only;	  /* txn_here() may leave the value out */
-	bool lists_sizes; /* txn_here() may return a summary instead */
+	bool clears;	   /* see txn_delete_prefix() */
+	bool paused;	   /* see txn_pause() */
+	bool keeps_delays; /* see op_keep_delay() */
+	bool has_vectors;  /* a change with a vector was made */
+	bool uses_types;   /* ... a typed one, or one in a numbered database */
+	bool wrong_type;   /* see txn_refuse_type() */
+	bool indivisible;  /* it has several operations */
+	bool keys_only;	   /* txn_here() may leave the value out */
+	bool lists_sizes;  /* txn_here() may return a summary instead */
 	bool existence_only; /* a lookup may leave all but `found` out */
 	/* A scan of subkeys would show a record that lookups do not. */
 	bool must_not_scan;

@@ -195,6 +195,11 @@ check_deletions() {
 	assert_equal "$stored" ''
 }
 
+@test "so does that of an empty prefix at a terminal" {
+	stored_after r:1 script -qec 'kv-del -p r:' /dev/null </dev/null
+	assert_equal "$stored" ''
+}
+
 @test "so do deletions of all kinds and sizes, on a server and in a cluster" {
 	check_deletions
 	on_server

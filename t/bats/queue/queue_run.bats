@@ -80,6 +80,13 @@ check_resume() {
 	run -2 kv-queue work --resume q: true
 }
 
+@test "an old success does not hide that a line in the queue has failed" {
+	batch 0 a a
+	kv-queue add '{q}:' a
+	touch a.bad
+	batch 1 a a --resume
+}
+
 @test "a batch refuses a queue that holds other jobs" {
 	kv-queue add '{q}:' leftover
 	kv-queue add '{q}:inner:' nested

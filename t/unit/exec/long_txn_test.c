@@ -884,7 +884,89 @@ static void a_leader_may_step_down_at_any_step(void)
 	step_down_at_any_step(overwrite);
 }
 
-TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
+static bool holds_job(uint64_t token)
+{
+	struct change c = {.key = slice_str("q:a"),
+			   .value = slice_str("worker")};
+
+	return execute(&(struct request){.op = OP_LOCK,
+					 .changes = &c,
+					 .nchanges = 1,
+					 .ttl_ms = 1000,
+					 .token = token})
+		       .code == 0;
+}
+
+/* Returns the token. */
+static uint64_t end_delay_and_take(void)
+{
+	struct change delay = {.key = slice_str("q:a")};
+	struct change worker = {.value = slice_str("worker")};
+	struct reply reply;
+
+	CHECK_INT(execute(&(struct request){.op = OP_UNLOCK,
+					    .changes = &delay,
+					    .nchanges = 1})
+			  .count,
+		  1);
+	reply = execute(&(struct request){.op = OP_TAKE,
+					  .range.prefix = slice_str("q:"),
+					  .changes = &worker,
+					  .nchanges = 1,
+					  .ttl_ms = 1000});
+	CHECK_INT(reply.nitems, 1);
+	return reply.version;
+}
+
+static void a_job_that_is_taken_during_a_long_edit_keeps_its_lock(void)
+{
+	static struct change edits[2000];
+	static char keys[countof(edits)][8];
+	bool has_applied = false;
+
+	for (unsigned steps = 0; !has_applied; steps++) {
+		struct run r = {.req = {.op = OP_BULK_SET,
+					.changes = edits,
+					.nchanges = countof(edits)}};
+		uint64_t token;
+
+		sim = simfs_new(0);
+		now = NOW;
+		long_txns_init(&all);
+		open_store(false);
+		for (size_t i = 0; i < countof(edits); i++) {
+			snprintf(keys[i], sizeof(keys[i]), "k%zu", i);
+			edits[i] = (struct change){
+				.key = slice_str(i == 0 ? "q:a" : keys[i]),
+				.value = slice_str("v")};
+		}
+		edits->due_ms = NOW + 1000;
+		edits->if_version =
+			execute(&(struct request){.op = OP_PUSH,
+						  .changes = edits,
+						  .nchanges = 1,
+						  .delay_ms = DELAY_UNTIL_DUE})
+				.version;
+		edits->condition = KV_IF_VERSION;
+		CHECK(!store_execute_short(s, &r.req, &r.reply));
+		r.txn = long_txn_new(&all, &r.req, NULL);
+		CHECK(r.txn != NULL);
+		for (unsigned i = 0; i < steps && !r.applies && step(&r); i++)
+			continue;
+		has_applied = r.applies || r.done;
+		token = has_applied ? 0 : end_delay_and_take();
+		while (step(&r))
+			continue;
+		CHECK_INT(r.reply.code, 0);
+		CHECK(has_applied || holds_job(token));
+		long_txn_free(r.txn);
+		CHECK_INT(store_close(s), 0);
+		simfs_free(sim);
+	}
+}
+
+TEST_MAIN(T(a_job_that_is_taken_during_a_long_edit_keeps_its_lock),
+	  T(it_takes_steps_and_then_shows_at_once),
 	  T(only_reads_of_its_own_keys_wait_for_a_large_record),
 	  T(a_bulk_write_reserves_keys_only_if_it_reads),
 	  T(bulk_writes_wait_for_a_write_that_has_started_over),
