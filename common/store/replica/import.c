@@ -131,11 +131,12 @@ uint64_t store_import_capacity(struct store *s)
 }
 
 /* The import may fail. The node must then still be able to vote and compact. An
- * empty one erases the store, and so gives back more than it takes. */
+ * empty one erases the store of a node that has no vote, and gives back more
+ * than it takes, so it may use the whole reserve. */
 void store_import_claim(struct store *s, uint64_t bytes)
 {
 	const enum ballast_priority priority =
-		bytes == 0 ? BALLAST_COMPACTION : BALLAST_LOG;
+		bytes == 0 ? BALLAST_STATE : BALLAST_LOG;
 
 	space_claim(s, bytes, priority);
 	for (unsigned i = 1; i < IMPORT_INODES && s->space.lacks_inodes; i++)

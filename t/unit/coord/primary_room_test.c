@@ -4,7 +4,7 @@
  */
 #include "primary_cluster.h"
 
-#include "fs/fs.h"
+#include "fs/ballast.h"
 
 #include <string.h>
 
@@ -367,7 +367,31 @@ static void a_full_follower_waits_for_a_current_majority(void)
 	finish();
 }
 
-TEST_MAIN(T_FULL(a_full_follower_is_copied_anew_when_that_is_safe),
+static void an_erasure_may_use_the_last_reserve_but_a_snapshot_may_not(void)
+{
+	unsigned small;
+
+	begin_with((struct sim_options){.members = 3, .ballast = true});
+	small = follower();
+	for (unsigned n = 0; n < 1000; n++)
+		CHECK_INT(write_at(leader(), n), 0);
+	check_same(3);
+	fill(small, 0);
+	for (unsigned n = 1000; n < 1200; n++)
+		CHECK_INT(write_at(leader(), n), 0);
+	sim_run_ms(net, 15000);
+	(void)ballast_free(simfs_fs(sim_disk(net, small)), SIM_DIR, UINT64_MAX,
+			   BALLAST_COMPACTION);
+	fill(small, 0);
+	store_import_claim(sim_store(net, small), 1);
+	CHECK_INT(fs_room(simfs_fs(sim_disk(net, small)), SIM_DIR), 0);
+	store_import_claim(sim_store(net, small), 0);
+	CHECK(fs_room(simfs_fs(sim_disk(net, small)), SIM_DIR) != 0);
+	finish();
+}
+
+TEST_MAIN(T_FULL(an_erasure_may_use_the_last_reserve_but_a_snapshot_may_not),
+	  T_FULL(a_full_follower_is_copied_anew_when_that_is_safe),
 	  T_FULL(a_full_follower_keeps_its_copy_while_the_data_does_not_fit),
 	  T_FULL(a_full_follower_waits_for_a_current_majority),
 	  T_FULL(a_leader_hands_over_for_a_write_that_only_the_others_can_take),
