@@ -72,7 +72,7 @@ static int spool_change(struct edit_many *m, struct change c)
 	r = batch_add(&m->changes, &c);
 	if (r == 0)
 		m->changes.changes[m->changes.count - 1].value.len = len;
-	m->spooled.len += len;
+	m->spooled_len += len;
 	return r != 0 ? r : out_step(&m->spool);
 }
 
@@ -80,15 +80,15 @@ static int spool_change(struct edit_many *m, struct change c)
 static int map_spool(struct edit_many *m)
 {
 	int r = out_flush(&m->spool);
-	const char *at;
+	char *at;
 
-	if (r != 0 || m->spooled.len == 0)
+	if (r != 0 || m->spooled_len == 0)
 		return r;
-	at = mmap(nullptr, m->spooled.len, PROT_READ, MAP_PRIVATE, m->spool.fd,
+	at = mmap(nullptr, m->spooled_len, PROT_READ, MAP_PRIVATE, m->spool.fd,
 		  0);
 	if (at == MAP_FAILED)
 		return err_sys(errno, "cannot read the new values");
-	m->spooled.data = at;
+	m->spooled = at;
 	for (size_t i = m->first_spooled; i < m->changes.count; i++) {
 		m->changes.changes[i].value.data = at;
 		at += m->changes.changes[i].value.len;
@@ -98,13 +98,14 @@ static int map_spool(struct edit_many *m)
 
 static void drop_spool(struct edit_many *m)
 {
-	if (m->spooled.data != nullptr)
-		munmap((void *)(uintptr_t)m->spooled.data, m->spooled.len);
+	if (m->spooled != nullptr)
+		munmap(m->spooled, m->spooled_len);
 	if (m->spool.name != nullptr)
 		close(m->spool.fd);
 	buf_release(&m->spool.buf);
 	m->spool = (struct out){};
-	m->spooled = (struct slice){};
+	m->spooled = nullptr;
+	m->spooled_len = 0;
 	m->first_spooled = SIZE_MAX;
 }
 

@@ -28,7 +28,8 @@ struct edit_many {
 
 	/* The values of the changes from `first_spooled` on are in a file. */
 	struct out spool;
-	struct slice spooled; /* its mapping */
+	char *spooled; /* its mapping */
+	size_t spooled_len;
 	size_t first_spooled;
 };
 

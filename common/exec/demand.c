@@ -93,30 +93,24 @@ int demand_request(struct store *s, const struct request *req)
 
 /* ---- the back end of requests that are streamed ---- */
 
+static bool is_fill(struct slice key)
+{
+	return name_ends_with(key, FILL_SUFFIX);
+}
+
 /* A stream deletes no system keys; see ops/fill.h. An error counts as a fill.
  */
 static bool may_meet_fill(struct store *s, struct slice prefix)
 {
 	struct buf states = {0};
-	struct segment *seg;
-	struct index_entry e;
-	bool found = false;
-	int r = demand_scan_prepare(s, false);
+	bool found;
 
 	buf_append_str(&states, JOB_KEY_PREFIX);
 	buf_append_slice(&states, prefix);
-	s->demand->interrupted = true;
-	if (r == 0)
-		r = buf_failed(&states)
-			    ? KV_ENOMEM
-			    : merge_seek(&s->demand->merge, buf_slice(&states));
-	while (r >= 0 && !found &&
-	       (r = merge_next(&s->demand->merge, &seg, &e)) == 1 &&
-	       slice_has_prefix(e.key, buf_slice(&states)))
-		found = (e.flags & ITEM_TOMBSTONE) == 0 &&
-			name_ends_with(e.key, FILL_SUFFIX);
+	found = buf_failed(&states) ||
+		demand_scan_finds(s, buf_slice(&states), is_fill) != 0;
 	buf_release(&states);
-	return found || r < 0;
+	return found;
 }
 
 bool demand_streams(struct store *s, const struct request *req)

@@ -121,6 +121,10 @@ location demand_scan_here(const struct store *s);
 /* What the index has of that item. False: the scan wants more than that. */
 bool demand_scan_key(struct store *s, struct item *item);
 [[nodiscard]] int demand_scan_end(struct store *s);
+/* 1 if a key with that prefix passes the test, even a system key or one that
+ * has expired; 0, or an error. */
+[[nodiscard]] int demand_scan_finds(struct store *s, struct slice prefix,
+				    bool (*is_wanted)(struct slice key));
 /* store_append() of the tombstones of the range that was scanned last. */
 [[nodiscard]] int demand_scan_delete(struct store *s,
 				     const struct change *changes, size_t n);

@@ -238,6 +238,23 @@ int demand_scan_end(struct store *s)
 	return expiry_put(s, slice_of(NULL, 0), last->at, last->expires_ms);
 }
 
+int demand_scan_finds(struct store *s, struct slice prefix,
+		      bool (*is_wanted)(struct slice key))
+{
+	struct segment *seg;
+	struct index_entry e;
+	int r = demand_scan_prepare(s, false);
+
+	s->demand->interrupted = true;
+	if (r == 0)
+		r = merge_seek(&s->demand->merge, prefix);
+	while (r >= 0 && (r = merge_next(&s->demand->merge, &seg, &e)) == 1 &&
+	       slice_has_prefix(e.key, prefix))
+		if ((e.flags & ITEM_TOMBSTONE) == 0 && is_wanted(e.key))
+			return 1;
+	return MIN(r, 0);
+}
+
 int demand_scan_delete(struct store *s, const struct change *changes, size_t n)
 {
 	int r = store_append(s, changes, n);
