@@ -21,6 +21,14 @@
 
 enum { DENSE, SPARSE };
 
+/* The count that it may cache is marked as invalid. */
+static void write_header(char *room, char encoding)
+{
+	memcpy(room,
+	       (char[HEADER]){'H', 'Y', 'L', 'L', encoding, [15] = '\x80'},
+	       HEADER);
+}
+
 /* ---- reading ---- */
 
 bool hll_has_header(struct slice string)
@@ -88,16 +96,58 @@ static uint64_t murmur(struct slice s)
 	return h ^ h >> 47;
 }
 
-bool hll_add(struct hll *h, struct slice element)
+/* An element raises one register to at least this rank. */
+struct mark {
+	size_t index;
+	unsigned rank;
+};
+
+static struct mark mark_of(struct slice element)
 {
 	uint64_t hash = murmur(element);
-	uint8_t *r = &h->registers[hash % HLL_REGISTERS];
-	int rank = 1 + __builtin_ctzll(hash >> INDEX_BITS |
-				       UINT64_C(1) << (RANK_MAX - 1));
 
-	if (rank <= *r)
+	return (struct mark){
+		hash % HLL_REGISTERS,
+		1 + (unsigned)__builtin_ctzll(hash >> INDEX_BITS |
+					      UINT64_C(1) << (RANK_MAX - 1))};
+}
+
+bool hll_add(struct hll *h, struct slice element)
+{
+	const struct mark m = mark_of(element);
+
+	if (m.rank <= h->registers[m.index])
 		return false;
-	*r = (uint8_t)rank;
+	h->registers[m.index] = (uint8_t)m.rank;
+	return true;
+}
+
+bool hll_is_dense(struct slice string)
+{
+	return hll_has_header(string) && string.data[4] == DENSE;
+}
+
+/* Four registers share three bytes. */
+bool hll_add_dense(struct slice *string, char room[HLL_BYTES_MAX],
+		   struct slice element)
+{
+	const struct mark m = mark_of(element);
+	const size_t at = HEADER + m.index / 4 * 3;
+	const unsigned char *p = (const unsigned char *)string->data + at;
+	const unsigned shift = m.index % 4 * 6;
+	unsigned four = (unsigned)(p[0] | p[1] << 8 | p[2] << 16);
+
+	if (m.rank <= (four >> shift & 63))
+		return false;
+	if (string->data != room) {
+		memcpy(room + HEADER, string->data + HEADER,
+		       HLL_BYTES_MAX - HEADER);
+		write_header(room, DENSE);
+		string->data = room;
+	}
+	four = (four & ~(63u << shift)) | m.rank << shift;
+	for (size_t i = 0; i < 3; i++, four >>= 8)
+		room[at + i] = (char)four;
 	return true;
 }
 
@@ -177,12 +227,10 @@ static size_t encode_sparse(const struct hll *h, char *room)
 
 struct slice hll_encode(const struct hll *h, char room[HLL_BYTES_MAX])
 {
-	static const char header[HEADER] = {'H', 'Y', 'L', 'L', [15] = '\x80'};
 	size_t len = h->is_dense ? 0 : encode_sparse(h, room);
 	const uint8_t *r = h->registers;
 
-	memcpy(room, header, HEADER);
-	room[4] = len != 0 ? SPARSE : DENSE;
+	write_header(room, len != 0 ? SPARSE : DENSE);
 	if (len != 0)
 		return slice_of(room, len);
 	for (len = HEADER; len < HLL_BYTES_MAX; r += 4)

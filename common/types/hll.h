@@ -32,6 +32,11 @@ bool hll_merge(struct hll *h, struct slice string);
 /* Whether a register has changed. */
 bool hll_add(struct hll *h, struct slice element);
 
+/* The same for a dense string, without decoding it. The first change moves the
+ * string into `room`. */
+bool hll_is_dense(struct slice string);
+bool hll_add_dense(struct slice *string, char room[HLL_BYTES_MAX],
+		   struct slice element);
 int64_t hll_count(const struct hll *h);
 
 /* Without a cached count. */
