@@ -20,6 +20,8 @@
 /* A scan steps over this many deleted keys in a row before it searches for the
  * end of their run. */
 #define SKIPS_MAX 8u
+/* Up to this many deleted keys in all, stepping is cheaper than ranking. */
+constexpr uint64_t STEPPED_MAX = 96;
 
 static void fail_memory(struct txn *t)
 {
@@ -364,7 +366,8 @@ static void merge(struct txn *t, const struct range *range,
 			break;
 		if (is_added)
 			range_next(added);
-		else if (skips > SKIPS_MAX)
+		else if (skips > SKIPS_MAX &&
+			 index_count(t->writes.removed) > STEPPED_MAX)
 			skip_run(t, range);
 		else
 			c->ops->next(t);
