@@ -374,7 +374,7 @@ static int run(void *arg)
 	struct job *job = arg;
 	int r = database_reword(&job->database, edit(job));
 
-	kv_close(job->db);
+	client_close_after_import(job->db);
 	r = finish(job, r);
 	buf_release(&job->text);
 	arena_release(&job->memory);

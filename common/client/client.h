@@ -46,6 +46,10 @@ int client_get_string(kv *db, struct slice key, struct arena *memory,
  * nobody who counts its time. */
 int client_fence(kv *db);
 
+/* kv_close(), which first caches the columns of what was written to a
+ * directory, if that was much. */
+void client_close_after_import(kv *db);
+
 /* The way to the store: see transport.h. */
 struct transport;
 struct transport *client_transport(kv *db);

@@ -185,6 +185,8 @@ static void embedded_close(struct transport *t)
 	 * lose one; upkeep that failed is tried again by the next owner. */
 	if (e->wrote)
 		(void)store_maintain(e->store);
+	if (e->wrote && t->before_close != NULL)
+		t->before_close(e->store);
 	(void)store_close(e->store);
 	if (e->index != NULL)
 		e->free_index(e->index);

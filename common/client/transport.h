@@ -10,6 +10,7 @@
 
 struct address_list;
 struct secondary;
+struct store;
 struct transport;
 
 struct transport_ops {
@@ -50,6 +51,8 @@ struct transport {
 	const char *hung;
 	/* Prepares this or another transport for searches; see search.c. */
 	int (*add_index)(struct transport *t);
+	/* Called for a store in this process, after its last compaction. */
+	void (*before_close)(struct store *s);
 	/* The timeout is not the user's, and yields to distance and load. */
 	bool is_patient;
 	bool on_demand; /* it has met such a server; see failover.h */

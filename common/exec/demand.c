@@ -7,12 +7,18 @@
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
 #include "store/live/liveness.h"
+#include "store/secondary.h"
 #include "txn/lock_name.h"
+#include "txn/range.h"
 
-/* A filter reads the values under its prefix if they are this few; or, to avoid
- * loading all keys, the second number. */
-#define NARROW_KEYS 128u
-#define NARROW_KEYS_MAX 4096u
+#include <sys/param.h>
+
+/* A search reads only the values under its prefix if they are this few, or at
+ * most that fraction of the store. Words cost more, because their index is not
+ * kept. */
+constexpr uint64_t NARROW_KEYS = 5000;
+constexpr uint64_t FILTERED_SHARE = 16;
+constexpr uint64_t INDEXED_SHARE = 128;
 
 #define COPIED_MAX 1024u
 
@@ -29,15 +35,22 @@ static void bring_named(void *arg, struct slice key)
 		b->result = demand_key(b->s, key);
 }
 
+static bool narrow(struct store *s, const struct search_query *query)
+{
+	const bool only_filters = search_only_filters(query);
+	const uint64_t share = only_filters ? FILTERED_SHARE : INDEXED_SHARE;
+
+	return query->prefix.len != 0 && query->kind == SEARCH_WORDS &&
+	       (only_filters || !store_has_word_index(s)) &&
+	       liveness_narrow(s, query->prefix,
+			       MAX(NARROW_KEYS, demand_entries(s) / share),
+			       share);
+}
+
 static enum reach bring_for_search(struct bringing *b,
 				   const struct search_query *query)
 {
-	struct slice prefix =
-		search_only_filters(query) ? query->prefix : slice_of(NULL, 0);
-
-	if (!liveness_narrow(b->s, prefix, NARROW_KEYS) &&
-	    !liveness_restore(b->s) &&
-	    !liveness_narrow(b->s, prefix, NARROW_KEYS_MAX) &&
+	if (!narrow(b->s, query) && !liveness_restore(b->s) &&
 	    !liveness_rebuild(b->s))
 		return REACH_ALL;
 	bring_named(b, query->like);
@@ -60,6 +73,8 @@ static int load_step(struct store *s, const struct request *req)
 	    (request_has_vectors(req) &&
 	     dimension_differs(s, req->changes, req->nchanges)))
 		return demand_all_step(s);
+	if (req->op == OP_INFO && demand_entries(s) > DEMAND_LOAD_MAX)
+		liveness_take_census(s);
 	return demand_plan_step(s, req);
 }
 
@@ -163,6 +178,41 @@ static void do_seek(struct txn *t, const struct range *range,
 	demand_scan_seek(txn_of(t)->s, &t->cursor, range, after);
 }
 
+/* Where the range has most keys, it is quicker to count the others. */
+static bool count_by_rest(struct txn *t, struct slice from, struct slice to,
+			  uint64_t *n)
+{
+	struct store *s = txn_of(t)->s;
+	uint64_t until_ms;
+
+	if (liveness_estimate(s, from, to) <= demand_entries(s) / 2 ||
+	    !liveness_count(s, n, &until_ms))
+		return false;
+	if (from.len != 0)
+		*n -= txn_count_by_scan(t, &(struct range){.to = from});
+	if (to.len != 0)
+		*n -= txn_count_by_scan(t, &(struct range){.from = to});
+	return t->failed == 0 && store_expiry_clock(s) < until_ms;
+}
+
+static uint64_t do_count(struct txn *t, const struct range *range)
+{
+	const struct slice from = slice_cmp(range->from, range->prefix) > 0
+					  ? range->from
+					  : range->prefix;
+	struct slice to = range->to;
+	struct buf end = {0};
+	uint64_t n = 0;
+	bool is_counted;
+
+	if (prefix_end(range->prefix, &end) &&
+	    (to.len == 0 || slice_cmp(buf_slice(&end), to) < 0))
+		to = buf_slice(&end);
+	is_counted = !buf_failed(&end) && count_by_rest(t, from, to, &n);
+	buf_release(&end);
+	return is_counted ? n : txn_count_by_scan(t, range);
+}
+
 static int do_commit(struct txn *t, const struct request *req,
 		     struct reply *reply)
 {
@@ -179,7 +229,7 @@ static int do_commit(struct txn *t, const struct request *req,
 
 const struct txn_ops stream_txn_ops = {
 	.seek = do_seek,
-	.count = txn_count_by_scan,
+	.count = do_count,
 	.commit = do_commit,
 	.now_ms = txn_do_now,
 	.prefix_tombstone = txn_do_prefix_tombstone,

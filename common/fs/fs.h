@@ -486,6 +486,10 @@ static inline void file_close(struct file *f)
 [[nodiscard]] int fs_replace_end(struct fs *fs, const char *dir,
 				 const char *path, struct file *f,
 				 const void *data, size_t len);
+/* In place of the second half, for a file that has checksums and can be made
+ * again: closes it and gives it its name, without any sync. */
+[[nodiscard]] int fs_replace_lazily(struct fs *fs, const char *path,
+				    struct file *f);
 /* In place of the second half: closes and removes path.tmp. */
 void fs_replace_abort(struct fs *fs, const char *path, struct file *f);
 

@@ -58,23 +58,31 @@ static int write_whole(struct file *f, const void *data, size_t len)
 	return r;
 }
 
-int fs_replace_end(struct fs *fs, const char *dir, const char *path,
-		   struct file *f, const void *data, size_t len)
+int fs_replace_lazily(struct fs *fs, const char *path, struct file *f)
 {
-	int r = write_whole(f, data, len);
 	char *tmp;
+	int r;
 
 	file_close(f);
 	if (asprintf(&tmp, "%s.tmp", path) < 0)
 		return -ENOMEM;
-	if (r == 0)
-		r = fs_rename(fs, tmp, path);
-	if (r == 0)
-		r = fs_sync_dir(fs, dir);
-	else
+	r = fs_rename(fs, tmp, path);
+	if (r != 0)
 		(void)fs_unlink(fs, tmp);
 	free(tmp);
 	return r;
+}
+
+int fs_replace_end(struct fs *fs, const char *dir, const char *path,
+		   struct file *f, const void *data, size_t len)
+{
+	int r = write_whole(f, data, len);
+
+	if (r != 0)
+		fs_replace_abort(fs, path, f);
+	else
+		r = fs_replace_lazily(fs, path, f);
+	return r != 0 ? r : fs_sync_dir(fs, dir);
 }
 
 void fs_replace_abort(struct fs *fs, const char *path, struct file *f)

@@ -7,8 +7,6 @@
  * stopped loses its lease. This only saves work: two that build at once, or an
  * older release, get the same answers.
  *
- * A search for words that also filters needs all members. So a builder that
- * includes them raises a second flag, and such searches look only at that one.
  * A search that only filters never waits.
  */
 #include "base/clock.h"
@@ -22,16 +20,14 @@
 #define POLL_MS 10
 #define TIMES (DIR_INDEXERS / 2)
 
-static off_t flag_now(bool values)
+static off_t flag_now(void)
 {
-	return DIR_INDEXERS + (values ? TIMES : 0) +
-	       (off_t)(clock_wall_ms() % TIMES);
+	return DIR_INDEXERS + (off_t)(clock_wall_ms() % TIMES);
 }
 
-bool build_flag_is_up(const struct engine *e, bool values)
+bool build_flag_is_up(const struct engine *e)
 {
-	return dir_flags_find(fs_flags(e->setup.home.fs),
-			      flag_now(values) - LEASE_MS,
+	return dir_flags_find(fs_flags(e->setup.home.fs), flag_now() - LEASE_MS,
 			      2 * (off_t)LEASE_MS) > 0;
 }
 
@@ -43,18 +39,14 @@ static void move_flag(int dir, off_t flag)
 
 void build_flag_renew(const struct engine *e)
 {
-	if (!e->has_build_flag)
-		return;
-	move_flag(fs_flags(e->setup.home.fs), flag_now(false));
-	if (engine_words_have_members(e))
-		move_flag(fs_flags(e->setup.home.fs), flag_now(true));
+	if (e->has_build_flag)
+		move_flag(fs_flags(e->setup.home.fs), flag_now());
 }
 
 static bool waits(const struct engine *e, const struct search_query *q)
 {
 	return e->wait_until_ms != NULL && !search_only_filters(q) &&
-	       clock_monotonic_ms() < *e->wait_until_ms &&
-	       build_flag_is_up(e, search_filters(q));
+	       clock_monotonic_ms() < *e->wait_until_ms && build_flag_is_up(e);
 }
 
 int build_flag_take(struct engine *e, const struct search_query *q)

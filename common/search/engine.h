@@ -14,12 +14,14 @@
  *	text/	    words, stems, queries and snippets
  *	index/	    the format of a part: reading, building, merging
  *	query/	    matching and ranking
+ *	column/	    caches of JSON members, for filters that read the log
  *	filter/	    conditions, order and groups by JSON members
  *	vector/	    dense vectors
  *
  * There are two indexes, each with its own catalog. One has the words, and all
  * members or none. If it has none, filters use the other, which has only the
- * members that they name. So a filter never has the words indexed again.
+ * members that they name, or a pass over the log. So a filter never has the
+ * words indexed again.
  *
  * Only the store's owner changes the engine. Jobs and searches take references
  * to immutable parts and a view when they begin, and run on any thread. When
@@ -30,6 +32,7 @@
 
 #include "base/cause.h"
 #include "search/catalog.h"
+#include "search/column/rows.h"
 #include "search/index/builder.h"
 #include "search/index/merge.h"
 #include "search/query/log_scan.h"
@@ -70,7 +73,8 @@ struct engine {
 
 	struct store *store; /* NULL while detached */
 	struct catalog catalogs[CATALOGS];
-	uint64_t asked; /* members, by filters: see filter_path.c */
+	uint64_t asked;	  /* members, by filters: see filter_path.c */
+	unsigned filters; /* that it has run, up to a limit */
 	struct merge_job *merges[2]; /* of parts in memory, and of files */
 	bool working;		     /* a job is under way */
 	bool has_build_flag;
@@ -177,12 +181,16 @@ struct indexer {
 	uint64_t order;
 	uint64_t wants; /* see catalog.wants */
 	bool skips_dead;
+	bool is_narrow; /* each gap is one item */
 	uint64_t read;
 };
 
 /* KV_ENOMEM. Release it in any case. */
 [[nodiscard]] int indexer_init(struct indexer *x, struct engine *e,
 			       struct catalog *c, const struct log_view *view);
+/* The same for the words of the few items that a narrowed store has. */
+[[nodiscard]] int indexer_init_narrow(struct indexer *x, struct engine *e,
+				      const struct log_view *view);
 void indexer_release(struct indexer *x);
 /* Indexes the next batch. *out is NULL if nothing was left. Any thread. */
 [[nodiscard]] int indexer_next(struct indexer *x, struct part **out);
@@ -194,12 +202,14 @@ void indexer_release(struct indexer *x);
 
 /* ---- filter_path.c ---- */
 
-enum filter_path { FILTER_INDEX, FILTER_PASS, FILTER_PASS_AND_STEP };
+enum filter_path { FILTER_INDEX, FILTER_PASS, FILTER_CACHE_AND_PASS };
 
-/* For a query that only filters. *step is in bytes of the log to index. */
+/* Whether this process runs enough filters to pay for an index of members. */
+bool filter_path_wants_index(const struct engine *e);
+/* Also lists the members whose column caches a pass could use, if any. */
 enum filter_path filter_path_choose(struct engine *e, struct catalog *c,
 				    const struct search_query *q,
-				    uint64_t *step);
+				    struct column_paths *paths);
 /* Appends the scan_ranges of a pass. KV_ENOMEM. */
 [[nodiscard]] int filter_path_list_ranges(struct store *store,
 					  struct buf *ranges);
@@ -207,7 +217,7 @@ enum filter_path filter_path_choose(struct engine *e, struct catalog *c,
 /* ---- build_flag.c ---- */
 
 /* By another process. Any thread. */
-bool build_flag_is_up(const struct engine *e, bool values);
+bool build_flag_is_up(const struct engine *e);
 /* Before a search indexes much. KV_ELOCKED: see wait_until_ms. */
 [[nodiscard]] int build_flag_take(struct engine *e,
 				  const struct search_query *q);

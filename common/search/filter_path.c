@@ -1,71 +1,85 @@
 /*
- * filter_path.c - whether a filter reads the log or the index.
+ * filter_path.c - whether a filter reads the log or the index, and when it
+ * caches its members.
  *
- * Indexing a member takes several times as long as a pass over the log
- * (query/log_scan.h), and many are asked for only once. So the first filter on
- * a member reads the log, and the second starts its index. No filter waits for
- * that: they read the log until little is left to index. A server indexes in
- * the background. Without one, each filter adds a step after its pass, and an
- * attribute of the directory holds the members that were asked for.
+ * Caching or indexing a member takes several times as long as a pass over the
+ * log (query/log_scan.h), and many are asked for only once. So the first filter
+ * on a member reads the log, and the second writes its column caches
+ * (column/rows.h). Without a server, an attribute of the directory holds the
+ * members that were asked for.
+ *
+ * A cache still costs a few nanoseconds for each row. So a server, or a program
+ * that keeps filtering, indexes the members of conditions instead. A server
+ * does that in the background, and reads the log until little is left.
  */
 #include "fs/attribute.h"
 #include "search/engine.h"
 #include "search/filter/member.h"
 
+#include <assert.h>
 #include <fcntl.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #define ASKED_ATTRIBUTE "user.kv.members"
 
-/* The steps of an index without words. One costs about as much as a pass. */
-#define STEPS 12u
+/* A program has spent the time that an index takes after this many filters. */
+constexpr unsigned PROGRAM_FILTERS = 32;
+
+/* The members that a query names. */
+struct named_members {
+	struct column_paths *paths;
+	uint64_t bits; /* see index_member() */
+	bool has_key;  /* a condition tests the key */
+	bool narrows;  /* an index would spare it from reading every value */
+	bool has_quoted_names;
+};
 
 /* Either meaning of quoted names may apply: see member_resolve(). */
-static uint64_t members_at(struct where_word path)
+static void name_member(struct named_members *m, struct where_word name)
 {
-	return index_member(member_path(path)) |
-	       (path.has_quoted_names
-			? index_member(path_extend(PATH_ROOT, path.text, false))
-			: 0);
+	const uint64_t path = member_path(name);
+	size_t i = 0;
+
+	while (i < m->paths->n && m->paths->list[i] != path)
+		i++;
+	assert(i < COLUMNS_MAX);
+	m->paths->list[i] = path;
+	m->paths->n += i == m->paths->n;
+	m->bits |= index_member(path);
+	m->has_quoted_names |= name.has_quoted_names;
+	if (name.has_quoted_names)
+		m->bits |=
+			index_member(path_extend(PATH_ROOT, name.text, false));
 }
 
-static uint64_t members_in(const struct where_list *list)
+static struct named_members members_of(const struct search_query *q,
+				       struct column_paths *paths)
 {
-	uint64_t bits = 0;
-
-	for (size_t i = 0; i < list->n; i++)
-		bits |= members_at(list->items[i].path);
-	return bits;
-}
-
-/* What an index needs for the query; 0: it would read every value anyway. */
-static uint64_t members_of(const struct search_query *q)
-{
+	static_assert(SEARCH_WHERE_MAX + (3 * WHERE_ORDER_MAX) <= COLUMNS_MAX);
+	struct named_members m = {.paths = paths};
 	struct where_order order = {0};
 	struct where_list by, summaries;
-	bool narrows = false;
 	struct where w;
-	uint64_t bits;
 
 	if (search_parse_groups(q, &by, &summaries) != 0)
-		return 0;
-	bits = members_in(&by) | members_in(&summaries);
+		return m;
+	for (size_t i = 0; i < by.n; i++)
+		name_member(&m, by.items[i].path);
+	for (size_t i = 0; i < summaries.n; i++)
+		name_member(&m, summaries.items[i].path);
+	m.narrows = q->nwhere == 0 && summaries.n == 0 && !search_has_rows(q);
 	for (size_t i = 0; i < q->nwhere; i++)
 		if (where_parse(q->where[i], &w) == 0) {
-			if (where_is_key(w.path))
-				return 0;
-			bits |= members_at(w.path);
-			narrows |= !where_is_pattern(w.op);
+			name_member(&m, w.path);
+			m.has_key |= where_is_key(w.path);
+			m.narrows |= !where_is_pattern(w.op);
 		}
-	if (!narrows &&
-	    (q->nwhere != 0 || summaries.n != 0 || search_has_rows(q)))
-		return 0;
-	if (!search_is_in_key_order(q) && q->sort.data != NULL &&
+	if (q->sort.data != NULL &&
+	    !slice_eq(q->sort, slice_str(WHERE_KEY_ORDER)) &&
 	    where_parse_order(q->sort, &order) == 0)
 		for (size_t i = 0; i < order.n; i++)
-			bits |= members_at(order.keys[i].path);
-	return bits;
+			name_member(&m, order.keys[i].path);
+	return m;
 }
 
 static bool may_save(const struct secondary_home *home)
@@ -104,29 +118,54 @@ static bool is_repeated(struct engine *e, const struct catalog *c,
 	return (bits & ~before) == 0;
 }
 
+static bool reads_every_row(const struct search_query *q)
+{
+	return q->nwhere == 0 && q->limit > UINT32_MAX && !search_groups(q) &&
+	       search_only_filters(q);
+}
+
+bool filter_path_wants_index(const struct engine *e)
+{
+	return !e->standalone || e->filters > PROGRAM_FILTERS;
+}
+
+/* A program also uses the index that a server has left. */
+static bool has_index(const struct engine *e, const struct catalog *c,
+		      uint64_t bits)
+{
+	return (bits & ~c->wants) == 0 &&
+	       catalog_backlog(c).bytes <= 2 * e->batch && !engine_is_full(e);
+}
+
 enum filter_path filter_path_choose(struct engine *e, struct catalog *c,
 				    const struct search_query *q,
-				    uint64_t *step)
+				    struct column_paths *paths)
 {
-	uint64_t bits = members_of(q);
-	bool is_own =
-		(bits & ~e->asked) == 0; /* this process has asked before */
+	const struct named_members m = members_of(q, paths);
+	const bool may_index = m.narrows && !m.has_key && !c->values_failed &&
+			       search_only_filters(q);
 
-	*step = e->batch;
-	if (bits == 0 || store_is_narrowed(c->store) || c->values_failed ||
-	    !is_repeated(e, c, bits))
+	if (m.has_key || m.has_quoted_names || store_is_narrowed(c->store) ||
+	    reads_every_row(q))
+		paths->n = 0;
+	if (m.bits == 0 || m.has_key || store_is_narrowed(c->store))
 		return FILTER_PASS;
-	engine_want(e, c, (bits & ~c->wants) != 0 ? e->asked : bits);
-	if (e->standalone && (c->wants & INDEX_WORDS) == 0)
-		*step = MAX(*step, catalog_backlog(
-					   &(struct catalog){.store = c->store})
-						   .bytes /
-					   STEPS);
-	if (catalog_backlog(c).bytes <= 2 * *step && !engine_is_full(e))
+	e->filters += e->filters <= PROGRAM_FILTERS;
+	if (!is_repeated(e, c, m.bits))
+		return FILTER_PASS;
+	if (may_index && filter_path_wants_index(e)) {
+		engine_want(e, c,
+			    (m.bits & ~c->wants) != 0 ? e->asked : m.bits);
+		return has_index(e, c, m.bits) ||
+				       (e->standalone && !engine_is_full(e))
+			       ? FILTER_INDEX
+			       : FILTER_PASS;
+	}
+	if (may_index && has_index(e, c, m.bits))
 		return FILTER_INDEX;
-	return e->standalone && (is_own || may_save(&e->setup.home)) &&
-			       !build_flag_is_up(e, false)
-		       ? FILTER_PASS_AND_STEP
+	return !e->standalone || !fs_is_shared(e->setup.home.fs) ||
+			       may_save(&e->setup.home)
+		       ? FILTER_CACHE_AND_PASS
 		       : FILTER_PASS;
 }
 
@@ -149,6 +188,7 @@ int filter_path_list_ranges(struct store *store, struct buf *ranges)
 	for (size_t i = 0;
 	     store_narrowed_item(store, i, &range.slot, &range.from); i++) {
 		range.to = range.from + 1;
+		range.is_item = true;
 		buf_append(ranges, &range, sizeof(range));
 	}
 	buf_release(&gaps);

@@ -6,6 +6,7 @@
 #include "search/filter/group.h"
 #include "search/filter/order.h"
 #include "search/filter/select.h"
+#include "search/query/hit_bits.h"
 #include "search/query/hybrid.h"
 #include "search/query/rank.h"
 #include "search/query/similar.h"
@@ -174,7 +175,9 @@ static int find_unranked(struct finding *f)
 		return 0;
 	}
 	r = parse(f);
-	return r != 0 ? r : rank_words(s, &f->expr, NULL, NULL, &f->total);
+	return r != 0 || s->scan != NULL /* see filter_matches() */
+		       ? r
+		       : rank_words(s, &f->expr, NULL, NULL, &f->total);
 }
 
 static int find_groups(struct finding *f, struct answer *a)
@@ -226,8 +229,8 @@ static int find_every(struct finding *f, struct answer *a)
 	return r;
 }
 
-int find_answer(const struct scope *s, const struct embedder *embedder,
-		struct like like, struct answer *a)
+static int find_answer(const struct scope *s, const struct embedder *embedder,
+		       struct like like, struct answer *a)
 {
 	const struct search_query *q = s->query;
 	struct finding f = {.scope = s,
@@ -245,5 +248,54 @@ int find_answer(const struct scope *s, const struct embedder *embedder,
 		r = select_scan(s, NULL, NULL);
 	a->result.total = s->scan != NULL ? s->scan->count : f.total;
 	expr_release(&f.expr);
+	return r;
+}
+
+/* Sorts or groups by a pass, in which only the matches of the words count. */
+static int filter_matches(struct scope *s, struct log_scan *pass,
+			  struct answer *a)
+{
+	struct finding f = {.scope = s, .expr.root = EXPR_NONE};
+	const unsigned nparts = s->nparts;
+	struct hit_bits matches;
+	int r = hit_bits_init(&matches, s->view);
+
+	if (r == 0)
+		r = select_all(s);
+	if (r == 0)
+		r = find_unranked(&f);
+	if (r == 0)
+		hit_bits_add_selected(&matches, s);
+	expr_release(&f.expr);
+	select_release(s);
+	pass->matches = &matches;
+	s->scan = pass;
+	s->nparts = 0;
+	if (r == 0)
+		r = find_answer(s, NULL, (struct like){0}, a);
+	s->nparts = nparts;
+	s->scan = NULL;
+	pass->matches = NULL;
+	hit_bits_release(&matches);
+	return r;
+}
+
+int find_filtered(struct scope *s, struct log_scan *pass,
+		  const struct embedder *embedder, struct like like,
+		  struct answer *a)
+{
+	int r = 0;
+
+	if (pass != NULL)
+		pass->is_counted = false;
+	if (search_filters(s->query) && s->scan == NULL) {
+		if (pass != NULL && is_unranked(s->query))
+			return filter_matches(s, pass, a);
+		r = pass != NULL ? select_by_pass(s, pass)
+				 : select_documents(s);
+	}
+	if (r == 0)
+		r = find_answer(s, embedder, like, a);
+	select_release(s);
 	return r;
 }

@@ -13,9 +13,10 @@ struct like {
 	uint64_t offset;
 };
 
-/* Any thread. Release the answer in any case. */
-[[nodiscard]] int find_answer(const struct scope *s,
-			      const struct embedder *embedder, struct like like,
-			      struct answer *a);
+/* Filters use `pass`, unless that is NULL and the scope's parts have the
+ * members. Any thread. Release the answer in any case. */
+[[nodiscard]] int find_filtered(struct scope *s, struct log_scan *pass,
+				const struct embedder *embedder,
+				struct like like, struct answer *a);
 
 #endif

@@ -14,6 +14,7 @@
 #include "search/index/builder.h"
 #include "search/query/log_scan.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 int indexer_init(struct indexer *x, struct engine *e, struct catalog *c,
@@ -25,6 +26,38 @@ int indexer_init(struct indexer *x, struct engine *e, struct catalog *c,
 			      .skips_dead = e->skips_dead,
 			      .wants = catalog_wants(c)};
 	return catalog_gaps(c, &x->gaps);
+}
+
+static int in_log_order(const void *x, const void *y, void *arg)
+{
+	const struct view_segment *all =
+		((struct indexer *)arg)->view->segments;
+	const struct gap *a = x, *b = y;
+
+	if (a->slot != b->slot)
+		return all[a->slot].number < all[b->slot].number ? -1 : 1;
+	return (a->from > b->from) - (a->from < b->from);
+}
+
+int indexer_init_narrow(struct indexer *x, struct engine *e,
+			const struct log_view *view)
+{
+	struct gap gap = {0};
+	size_t n = 0;
+
+	*x = (struct indexer){.engine = e,
+			      .view = view,
+			      .wants = INDEX_WORDS,
+			      .is_narrow = true};
+	for (; store_narrowed_item(e->store, n, &gap.slot, &gap.from); n++) {
+		gap.to = gap.from + 1;
+		buf_append(&x->gaps, &gap, sizeof(gap));
+	}
+	if (buf_failed(&x->gaps))
+		return no_memory();
+	if (n > 1)
+		qsort_r(x->gaps.data, n, sizeof(gap), in_log_order, x);
+	return 0;
 }
 
 void indexer_release(struct indexer *x)
@@ -104,6 +137,29 @@ static struct gap *next_gap(struct indexer *x)
 	return NULL;
 }
 
+/* Instead of read_gap(): reads this item, and the next ones in its segment. */
+static int read_items(struct indexer *x, struct builder *b, struct gap *gap)
+{
+	const struct view_segment *vs = &x->view->segments[gap->slot];
+	struct extent extent = {.number = vs->number,
+				.from = gap->from,
+				.slot = gap->slot,
+				.epoch = vs->epoch};
+	struct stored_item item;
+	int r = 0;
+
+	do {
+		if (!view_item(vs, gap->from, &item))
+			builder_add_hole(b, gap->from, gap->to);
+		else if (index_wants_item(buf_slice(&x->engine->prefixes),
+					  &item))
+			r = add(x, b, vs, &item, gap->from);
+		extent.to = gap->from = gap->to;
+	} while (r == 0 && !builder_is_full(b) && (gap = next_gap(x)) != NULL &&
+		 gap->slot == extent.slot);
+	return r != 0 ? r : builder_end_extent(b, &extent);
+}
+
 int indexer_next(struct indexer *x, struct part **out)
 {
 	uint64_t room = x->engine->batch, before = x->read;
@@ -117,7 +173,8 @@ int indexer_next(struct indexer *x, struct part **out)
 	r = builder_new(&b, &x->engine->setup, x->view, x->wants);
 	while (r == 0 && room != 0 && !builder_is_full(b) &&
 	       (gap = next_gap(x)) != NULL)
-		r = read_gap(x, b, gap, &room);
+		r = x->is_narrow ? read_items(x, b, gap)
+				 : read_gap(x, b, gap, &room);
 	if (r == 0)
 		r = builder_finish(b, x->order, out);
 	builder_free(b);

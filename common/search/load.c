@@ -283,8 +283,7 @@ static int open_parts(struct load_job *j)
 			return no_memory();
 		if (!temporary)
 			open_part(j, ids[i], path);
-		else if (j->home.writable &&
-			 !build_flag_is_up(j->engine, false))
+		else if (j->home.writable && !build_flag_is_up(j->engine))
 			(void)fs_unlink(j->home.fs, path);
 		free(path);
 	}

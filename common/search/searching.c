@@ -7,12 +7,13 @@
  * server, a search for words builds the whole index. A filter may read the log
  * instead: see filter_path.c.
  */
+#include "search/column/build.h"
 #include "search/engine.h"
 #include "search/filter/names.h"
-#include "search/filter/select.h"
 #include "search/find.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Further parts in memory are not kept until some have been merged. */
 #define MEMORY_PARTS_MAX 64u
@@ -27,6 +28,9 @@ struct secondary_search {
 	struct log_view *view;
 	struct scope scope;
 	struct log_scan scan;
+	struct column_set columns;
+	enum filter_path path; /* of its filters */
+	bool is_narrow;	       /* see store_is_narrowed() */
 	struct like like;
 	struct answer answer;
 	uint64_t lost_pages;
@@ -161,17 +165,66 @@ static int prepare(struct engine *e)
 static int begin_pass(struct secondary_search *s)
 {
 	s->scan.prefixes = buf_slice(&s->engine->prefixes);
-	s->scope.scan = &s->scan;
-	s->scope.docs = SIZE_MAX / 4; /* unknown */
+	s->columns.prefix = s->scope.query->prefix;
+	/* A cache that has failed to deliver a page may do so again. */
+	if (s->engine->repeats != 0)
+		s->columns.paths.n = 0;
 	return filter_path_list_ranges(s->engine->store, &s->scan.ranges);
+}
+
+/* Chooses the path of the filters, and says what the index has to have. */
+static void choose_path(struct secondary_search *s)
+{
+	struct engine *e = s->engine;
+	const struct search_query *q = s->scope.query;
+
+	if (search_only_filters(q)) {
+		if (!engine_words_have_members(e))
+			s->catalog = &e->catalogs[CATALOG_MEMBERS];
+		s->path =
+			filter_path_choose(e, s->catalog, q, &s->columns.paths);
+		return;
+	}
+	e->awaited = 0;
+	if (!s->is_narrow)
+		engine_want_words(e);
+	if (!search_filters(q))
+		return;
+	if (!s->is_narrow &&
+	    (filter_path_wants_index(e) || engine_words_have_members(e)))
+		searching_expect_filter(&e->secondary);
+	else
+		s->path =
+			filter_path_choose(e, s->catalog, q, &s->columns.paths);
+}
+
+static int begin_on_index(struct secondary_search *s)
+{
+	struct engine *e = s->engine;
+	int r;
+
+	if (s->is_narrow) {
+		s->backlog = UINT64_MAX;
+		s->spill_failed = true; /* nothing is saved */
+		return indexer_init_narrow(&s->indexer, e, s->view);
+	}
+	r = share_parts(s);
+	s->backlog = catalog_backlog(s->catalog).bytes;
+	if (r == 0 && s->backlog > e->backlog)
+		r = build_flag_take(e, s->scope.query);
+	if (r != 0)
+		return r;
+	s->catches_up = s->backlog > BACKLOG_LAG * e->backlog;
+	e->catching_up += s->catches_up;
+	return s->backlog != 0
+		       ? indexer_init(&s->indexer, e, s->catalog, s->view)
+		       : 0;
 }
 
 static int take_store(struct secondary_search *s)
 {
 	struct engine *e = s->engine;
 	struct slice like = s->scope.query->like;
-	enum filter_path path = FILTER_INDEX;
-	uint64_t step = 0;
 	int r = log_view_open(&s->view, e->store, VIEW_NOW);
 
 	if (r == 0 && like.len != 0)
@@ -180,29 +233,16 @@ static int take_store(struct secondary_search *s)
 	if (r != 0)
 		return r;
 	s->scope.view = s->view;
-	if (search_only_filters(s->scope.query)) {
-		if (!engine_words_have_members(e))
-			s->catalog = &e->catalogs[CATALOG_MEMBERS];
-		path = filter_path_choose(e, s->catalog, s->scope.query, &step);
-	} else {
-		e->awaited = 0;
-		engine_want_words(e);
-		if (search_filters(s->scope.query))
-			searching_expect_filter(&e->secondary);
-	}
-	r = path == FILTER_INDEX ? share_parts(s) : begin_pass(s);
-	if (r != 0 || path == FILTER_PASS)
-		return r;
-	s->backlog =
-		path == FILTER_INDEX ? catalog_backlog(s->catalog).bytes : step;
-	if (s->backlog > e->backlog &&
-	    (r = build_flag_take(e, s->scope.query)) != 0)
-		return r;
-	s->catches_up = s->backlog > BACKLOG_LAG * e->backlog;
-	e->catching_up += s->catches_up;
-	return s->backlog != 0
-		       ? indexer_init(&s->indexer, e, s->catalog, s->view)
-		       : 0;
+	s->is_narrow = store_is_narrowed(e->store);
+	choose_path(s);
+	if (s->path == FILTER_INDEX)
+		return begin_on_index(s);
+	r = begin_pass(s);
+	if (r != 0 || !search_only_filters(s->scope.query))
+		return r != 0 ? r : begin_on_index(s);
+	s->scope.scan = &s->scan;
+	s->scope.docs = SIZE_MAX / 4; /* unknown */
+	return 0;
 }
 
 static int check_prefix(const struct engine *e, struct slice prefix)
@@ -358,6 +398,23 @@ static int catch_up(struct secondary_search *s)
 	return 0;
 }
 
+static int find(struct secondary_search *s, struct answer *a)
+{
+	const struct secondary_home *home = &s->engine->setup.home;
+	struct log_scan *pass = s->path != FILTER_INDEX ? &s->scan : NULL;
+	const struct embedder *embedder = &s->engine->embedder;
+	int r = find_filtered(&s->scope, pass, embedder, s->like, a);
+
+	if (r == 0 || s->columns.files == NULL ||
+	    (r == KV_ETOOBIG && err_cause() == CAUSE_REPLY_LIMIT))
+		return r;
+	/* See column/rows.h. */
+	column_set_close(&s->columns, home, s->view, &s->scan);
+	answer_release(a);
+	*a = (struct answer){0};
+	return find_filtered(&s->scope, pass, embedder, s->like, a);
+}
+
 /* After a search in one member has found nothing. If no value has that member,
  * it is a mistake if it looks like a typo, or the words are found elsewhere. */
 static int check_field(struct secondary_search *s, struct search_query *query)
@@ -370,17 +427,28 @@ static int check_field(struct secondary_search *s, struct search_query *query)
 		return r < 0 ? r : 0;
 	query->field.len = 0;
 	query->limit = 0;
-	select_release(&s->scope);
-	r = search_filters(query) ? select_documents(&s->scope) : 0;
-	if (r == 0)
-		r = find_answer(&s->scope, &s->engine->embedder, s->like,
-				&anywhere);
+	r = find(s, &anywhere);
 	if (r == 0)
 		r = anywhere.result.total != 0
 			    ? names_refuse(&s->scope, name)
 			    : names_check(&s->scope, name, false);
 	answer_release(&anywhere);
 	return r;
+}
+
+static void open_columns(struct secondary_search *s)
+{
+	const struct engine *e = s->engine;
+	const struct column_paths *paths = &s->columns.paths;
+
+	if (s->path == FILTER_INDEX || paths->n == 0)
+		return;
+	if (s->path == FILTER_CACHE_AND_PASS)
+		column_build(&(struct column_order){
+			&s->scope, &e->setup.home, paths->list, paths->n,
+			s->columns.prefix, MIN(e->backlog, COLUMN_BYTES_MIN),
+			UINT64_MAX});
+	column_set_open(&s->columns, &e->setup.home, s->view, &s->scan);
 }
 
 static int run_query(struct secondary_search *s)
@@ -392,26 +460,17 @@ static int run_query(struct secondary_search *s)
 	int r = member_resolve_field(scope, &query.field, &field);
 
 	scope->query = &query;
-	if (r == 0 && search_filters(&query) && scope->scan == NULL)
-		r = select_documents(scope);
+	open_columns(s);
 	if (r == 0)
-		r = find_answer(scope, &s->engine->embedder, s->like,
-				&s->answer);
+		r = find(s, &s->answer);
 	if (r == 0 && query.field.len != 0 && s->answer.result.total == 0 &&
 	    !where_quotes_a_name(asked->field))
 		r = check_field(s, &query);
-	select_release(scope);
+	column_set_close(&s->columns, &s->engine->setup.home, s->view,
+			 &s->scan);
 	scope->query = asked;
 	buf_release(&field);
 	return r;
-}
-
-/* The answer does not depend on the step. */
-static void run_pass(struct secondary_search *s)
-{
-	job_note(&s->job, run_query(s));
-	if (s->job.result == 0 && catch_up(s) == KV_ENOMEM)
-		s->out_of_memory = true;
 }
 
 static void run_on_index(struct secondary_search *s)
@@ -445,7 +504,7 @@ static void run_on_index(struct secondary_search *s)
 void searching_run(struct secondary_search *s)
 {
 	if (s->scope.scan != NULL)
-		run_pass(s);
+		job_note(&s->job, run_query(s));
 	else
 		run_on_index(s);
 }
@@ -470,7 +529,7 @@ static unsigned count_in_memory(const struct catalog *c)
 static void hand_over(struct secondary_search *s)
 {
 	struct engine *e = s->engine;
-	bool trusted = s->lost_pages == fs_lost_pages();
+	bool trusted = s->lost_pages == fs_lost_pages() && !s->is_narrow;
 
 	s->ended = true;
 	e->catching_up -= s->catches_up;

@@ -19,6 +19,7 @@
 static const char *const suffixes[SEGMENT_FILES] = {
 	[SEGMENT_LOG] = ".log",
 	[SEGMENT_INDEX] = ".idx",
+	[SEGMENT_COLUMNS] = ".col",
 };
 
 void segment_name(char *buf, uint64_t number, enum segment_file kind)
@@ -72,6 +73,16 @@ bool segment_name_parse(const char *name, uint64_t *number,
 		if (strcmp(rest, suffixes[*kind]) == 0)
 			return true;
 	return false;
+}
+
+bool segment_name_is_cache(const char *name)
+{
+	uint64_t number;
+	const char *rest = parse_digits(name, &number);
+
+	return rest != NULL &&
+	       slice_has_prefix(slice_str(rest),
+				slice_str(suffixes[SEGMENT_COLUMNS]));
 }
 
 int segment_unlink(struct fs *fs, const char *dir, uint64_t number)

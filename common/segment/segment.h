@@ -145,8 +145,9 @@ static inline bool segment_is_live(const struct segment *seg, uint64_t offset)
  * can be made again. They have one number, and go together.
  */
 enum segment_file {
-	SEGMENT_LOG,   /* .log */
-	SEGMENT_INDEX, /* .idx: segment_index.h */
+	SEGMENT_LOG,	 /* .log */
+	SEGMENT_INDEX,	 /* .idx: segment_index.h */
+	SEGMENT_COLUMNS, /* .col: a cache of the search engine */
 	SEGMENT_FILES,
 };
 
@@ -162,6 +163,9 @@ int segment_damaged(const struct segment *seg, uint64_t at, const char *what);
 /* True if `name` is that of a file of a segment. */
 bool segment_name_parse(const char *name, uint64_t *number,
 			enum segment_file *kind);
+/* Whether it names a SEGMENT_COLUMNS file, or a temporary one. Those may be
+ * deleted at any time. */
+bool segment_name_is_cache(const char *name);
 /* Removes the files of a segment, its log first; missing ones are no error. Not
  * durable before the directory is synced. 0 or -errno. */
 [[nodiscard]] int segment_unlink(struct fs *fs, const char *dir,

@@ -437,6 +437,18 @@ static size_t find_block(const struct segment_index *ix, struct slice key)
 	return low;
 }
 
+uint64_t segment_index_estimate(const struct segment_index *ix,
+				struct slice from, struct slice to)
+{
+	size_t first, last;
+
+	if (ix->nblocks == 0)
+		return 0;
+	first = find_block(ix, from) + 1;
+	last = to.len != 0 ? find_block(ix, to) : ix->nblocks;
+	return last > first ? (last - first) * (ix->count / ix->nblocks) : 0;
+}
+
 int segment_index_seek(struct index_reader *r, const struct segment_index *ix,
 		       struct slice key)
 {

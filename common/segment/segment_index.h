@@ -106,6 +106,11 @@ bool segment_index_back(struct index_reader *r);
 [[nodiscard]] int segment_index_next(struct index_reader *r,
 				     struct index_entry *e);
 
+/* About how many entries the blocks have that lie wholly between two keys. An
+ * empty `to` is no bound. The index must be mapped; nothing is verified. */
+uint64_t segment_index_estimate(const struct segment_index *ix,
+				struct slice from, struct slice to);
+
 /* The segment's newest item of that key: 1, or 0 if it has none, or KV_EDAMAGED
  * if a block that would tell is. */
 [[nodiscard]] int segment_index_find(const struct segment_index *ix,

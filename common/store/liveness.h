@@ -20,6 +20,19 @@ struct live_extent {
 	unsigned slot;
 };
 
+enum totals_state {
+	TOTALS_UNKNOWN,
+	TOTALS_OF_KEYS, /* the bytes are not known */
+	TOTALS_EXACT,
+};
+
+/* Of the items that have a bit, and of the tombstones that are the newest items
+ * of their keys. System keys count only as bytes. */
+struct live_totals {
+	enum totals_state state;
+	uint64_t keys, ttls, live_bytes, tombstone_bytes;
+};
+
 /* Bitmaps that do not follow the accounts. */
 struct live_snapshot {
 	bool valid;
@@ -28,6 +41,7 @@ struct live_snapshot {
 	/* The latest expiry time that had passed, or 0; and the earliest that
 	 * had not, or UINT64_MAX. */
 	uint64_t last_expiry_ms, next_expiry_ms;
+	struct live_totals totals;
 	uint64_t replayed; /* items read since the store was opened */
 };
 

@@ -122,6 +122,10 @@ bool store_prepare_live(struct store *s);
 #define SECONDARY_LARGE ((uint64_t)8 << 20)
 
 bool store_is_large(const struct store *s);
+/* Bytes of the log, since it was opened. */
+uint64_t store_written_bytes(const struct store *s);
+/* Whether STORE_SEARCH_FILE exists. */
+bool store_has_word_index(const struct store *s);
 
 /* Whether only a few items count as live, because the search can find no
  * others. It must then use those alone, and keep nothing. */

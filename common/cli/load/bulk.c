@@ -589,7 +589,7 @@ static int bulk_load_fd(const struct kv_options *where, int fd,
 	if (r == 0)
 		r = reader_result(l.reader);
 	*count = options->check_only ? l.checked : l.stored;
-	kv_close(l.db);
+	client_close_after_import(l.db);
 	batch_release(&l.batch);
 	buf_release(&l.lines);
 	buf_release(&l.piece);

@@ -19,6 +19,9 @@ struct condition {
 	struct slice last_name; /* see member_last_name() */
 	bool is_key;		/* it tests the key, and no member */
 	struct operand operand;
+	/* How many alternatives from this one on test the same member's values.
+	 * It is at least 1. */
+	size_t siblings;
 };
 
 /* Errors as where_parse() and member_resolve(). Release it in any case. */

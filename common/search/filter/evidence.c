@@ -155,19 +155,26 @@ struct glimpse {
 static bool dismisses_value(void *arg, struct slice json)
 {
 	const struct glimpse *g = arg;
-	const struct evidence *e = g->evidence;
 
-	return condition_test_value(g->condition, json, g->key) == TRUTH_NO &&
-	       (e->wanted == 0 ||
-		!is_news(e, find_in_value(e, g->condition, json, g->key))) &&
-	       !buf_failed(g->key);
+	for (size_t i = 0; i < g->condition->siblings; i++) {
+		const struct evidence *e = &g->evidence[i];
+		const struct condition *c = &g->condition[i];
+
+		if (condition_test_value(c, json, g->key) != TRUTH_NO ||
+		    (e->wanted != 0 &&
+		     is_news(e, find_in_value(e, c, json, g->key))))
+			return false;
+	}
+	return !buf_failed(g->key);
 }
 
 bool evidence_dismisses(const struct evidence *e, const struct condition *c,
 			struct slice value, struct condition_room *room)
 {
-	return (e->wanted & (FOUND_MEMBER | OF_OBJECTS)) == 0 &&
-	       c->operand.op != WHERE_MISSING &&
+	for (size_t i = 0; i < c->siblings; i++)
+		if (e[i].wanted & (FOUND_MEMBER | OF_OBJECTS))
+			return false;
+	return c->operand.op != WHERE_MISSING &&
 	       json_glimpse(value, c->last_name, dismisses_value,
 			    &(struct glimpse){e, c, &room->key});
 }

@@ -27,8 +27,22 @@ void evidence_note(struct evidence *e, const struct condition *c,
 void evidence_join(struct evidence *e, const struct condition *c,
 		   const struct evidence *other);
 
+/* Whether it still has to see the other members of a document. */
+static inline bool evidence_needs_objects(const struct evidence *e)
+{
+	return (e->wanted & (FOUND_NEIGHBOUR | FOUND_LONE_WORD)) != 0;
+}
+
+/* The facts that values can show by having only such traits. */
+static inline fact_set evidence_of_traits(fact_set traits)
+{
+	return traits | FOUND_MEMBER |
+	       (traits & SHOWS_DECIMALS ? FOUND_VERSIONS | FOUND_AMOUNTS : 0);
+}
+
 /* True only if condition_test() would say TRUTH_NO, and evidence_note() would
- * learn nothing. Much faster than parsing the value. */
+ * learn nothing, for the condition and each of its siblings, whose evidence
+ * follows `e`. Much faster than parsing the value. */
 bool evidence_dismisses(const struct evidence *e, const struct condition *c,
 			struct slice value, struct condition_room *room);
 

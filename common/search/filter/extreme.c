@@ -3,6 +3,9 @@
  */
 #include "search/filter/extreme.h"
 
+#include <stdlib.h>
+#include <sys/param.h>
+
 /* A group's key in extremes.keys. It moves to the end when it has outgrown its
  * space, which then at least doubles. */
 struct extreme_slot {
@@ -78,6 +81,57 @@ int extremes_add(struct extremes *e, size_t group)
 	slot->len = (uint32_t)key.len;
 	memcpy(e->keys.data + slot->at, key.data, key.len);
 	return 0;
+}
+
+static int add_code(struct extremes *e, const struct column_rows *rows,
+		    const struct column *c, uint32_t code, uint32_t group)
+{
+	int r;
+
+	rows_open_token(rows, c, code);
+	r = extremes_read(e, e->scope->scan->hit, e->scope->json);
+	return r != 0 || group == GROUP_NONE ? r : extremes_add(e, group);
+}
+
+/* For a column whose codes are in the order that is meant. */
+static int add_best_codes(struct extremes *e, const struct column_rows *rows,
+			  const struct column c, struct row_groups groups)
+{
+	const char types[] = {SCALAR_NULL + 1, SCALAR_BLANK};
+	const uint32_t from = column_seek(&c, slice_of(types, 1), &e->room);
+	const uint32_t to = column_seek(&c, slice_of(types + 1, 1), &e->room);
+	/* A rank is higher for a better code, and 0 for none. */
+	const uint32_t flip = e->greatest ? 0 : UINT32_MAX;
+	uint32_t *ranks = rows_calloc(rows, groups.n, sizeof(*ranks));
+	int r = ranks != NULL && !buf_failed(&e->room) ? 0 : no_memory();
+
+	for (size_t i = 0; r == 0 && i < rows->n; i++) {
+		const uint32_t code = column_code(&c, rows->list[i]);
+		const uint32_t group = groups.list[i];
+
+		if (code >= from && code < to && group != GROUP_NONE)
+			ranks[group] = MAX(ranks[group], code ^ flip);
+	}
+	for (uint32_t group = 0; r == 0 && group < groups.n; group++)
+		if (ranks[group] != 0)
+			r = add_code(e, rows, &c, ranks[group] ^ flip, group);
+	free(ranks);
+	return r;
+}
+
+int extremes_add_rows(struct extremes *e, const struct column_rows *rows,
+		      struct row_groups groups)
+{
+	const struct column *c = column_find(rows->file, e->path);
+	int r = 0;
+
+	if (e->order == TREAT_AS_KEYS &&
+	    mixture_add_column(&e->mixture, c->traits))
+		return add_best_codes(e, rows, *c, groups);
+	for (size_t i = 0; r == 0 && i < rows->n; i++)
+		r = add_code(e, rows, c, column_code(c, rows->list[i]),
+			     groups.list[i]);
+	return r;
 }
 
 int extremes_take(struct extremes *e, const struct extremes *from, size_t group)

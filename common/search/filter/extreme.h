@@ -5,6 +5,7 @@
 #ifndef SEARCH_EXTREME_H
 #define SEARCH_EXTREME_H
 
+#include "search/column/rows.h"
 #include "search/filter/mixture.h"
 
 /* Starts as zeros, except for the first four. */
@@ -23,6 +24,9 @@ struct extremes {
 [[nodiscard]] int extremes_read(struct extremes *e, uint64_t hit,
 				struct json_values *v);
 [[nodiscard]] int extremes_add(struct extremes *e, size_t group);
+[[nodiscard]] int extremes_add_rows(struct extremes *e,
+				    const struct column_rows *rows,
+				    struct row_groups groups);
 [[nodiscard]] int extremes_take(struct extremes *e, const struct extremes *from,
 				size_t group);
 /* The key (text/scalar.h); empty if the group has none. */

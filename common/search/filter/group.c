@@ -9,11 +9,9 @@
  */
 #include "search/filter/group.h"
 
-#include "base/algo/hash_index.h"
-#include "search/filter/group_key.h"
+#include "search/filter/grouping.h"
 #include "search/filter/names.h"
 #include "search/filter/select.h"
-#include "search/filter/summary.h"
 #include "search/text/rules.h"
 
 #include <stdlib.h>
@@ -22,74 +20,58 @@
 /* Ends the reading of a document. */
 #define FOUND 1
 
-struct tally {
-	size_t at; /* of its key in grouping.keys */
-	uint32_t len;
-	uint32_t sum; /* its number in grouping.summaries */
-	uint64_t count;
-	uint64_t hit; /* the first; a document counts once for a value */
-};
-
-struct grouping {
-	const struct scope *scope;
-	struct group_keys by;
-	struct buf tallies, keys, room;
-	struct hash_index index; /* of the tallies, in a scan or for sums */
-	struct summaries summaries;
-	bool has_rows;
-	bool sums;	/* in this pass */
-	bool is_closed; /* it adds no tally */
-
-	/* The current part, and the current term or document. */
-	unsigned part;
-	struct doc_set *set;
-	struct tally tally;
-	struct slice term_key;
-};
+static int append_tally(struct grouping *g, struct tally t, struct slice key)
+{
+	if (scope_reserve(g->scope, &g->tallies, sizeof(t)) == NULL ||
+	    scope_reserve(g->scope, &g->keys, key.len) == NULL)
+		return KV_ENOMEM;
+	t.at = g->keys.len;
+	t.len = (uint32_t)key.len;
+	buf_append(&g->tallies, &t, sizeof(t));
+	buf_append_slice(&g->keys, key);
+	return 0;
+}
 
 static int add_tally(void *arg, struct slice key)
 {
 	struct grouping *g = arg;
 
-	if (scope_reserve(g->scope, &g->tallies, sizeof(g->tally)) == NULL ||
-	    scope_reserve(g->scope, &g->keys, key.len) == NULL)
-		return KV_ENOMEM;
-	g->tally.at = g->keys.len;
-	g->tally.len = (uint32_t)key.len;
-	buf_append(&g->tallies, &g->tally, sizeof(g->tally));
-	buf_append_slice(&g->keys, key);
-	return 0;
+	return append_tally(g, g->tally, key);
+}
+
+int grouping_find(void *arg, struct slice key)
+{
+	struct grouping *g = arg;
+	const char *keys = g->keys.data != NULL ? g->keys.data : "";
+	const uint32_t hash = hash_index_hash(&g->index, key);
+	const uint32_t next = (uint32_t)(g->tallies.len / sizeof(struct tally));
+
+	for (size_t probe = 0, i; hash_index_next(&g->index, hash, &probe, &i);)
+		if (slice_eq(key, slice_of(keys + tally_at(g, i)->at,
+					   tally_at(g, i)->len))) {
+			g->found = (uint32_t)i;
+			return 0;
+		}
+	g->found = g->is_closed ? GROUP_NONE : next;
+	if (g->is_closed)
+		return 0;
+	if (hash_index_reserve(&g->index, 1, NULL) != 0)
+		return no_memory();
+	hash_index_add(&g->index, hash, next);
+	return append_tally(g, (struct tally){.sum = next, .hit = HIT_NONE},
+			    key);
 }
 
 /* A scan has too many documents to keep a tally for each. */
 static int raise_tally(void *arg, struct slice key)
 {
 	struct grouping *g = arg;
-	struct tally *list = (void *)g->tallies.data;
-	uint32_t hash;
-	int r;
+	const int r = grouping_find(g, key);
 
-	hash = hash_index_hash(&g->index, key);
-	for (size_t probe = 0, i; hash_index_next(&g->index, hash, &probe, &i);)
-		if (slice_eq(key, slice_of(g->keys.data + list[i].at,
-					   list[i].len))) {
-			if (list[i].hit == g->tally.hit)
-				return 0;
-			list[i].count += g->tally.count;
-			list[i].hit = g->tally.hit;
-			return g->sums ? summaries_add(&g->summaries,
-						       list[i].sum)
-				       : 0;
-		}
-	if (g->is_closed)
-		return 0;
-	if (hash_index_reserve(&g->index, 1, NULL) != 0)
-		return no_memory();
-	g->tally.sum = (uint32_t)(g->tallies.len / sizeof(*list));
-	hash_index_add(&g->index, hash, g->tally.sum);
-	r = add_tally(g, key);
-	return r == 0 && g->sums ? summaries_add(&g->summaries, g->tally.sum)
-				 : r;
+	return r == 0 && grouping_raise(g, g->found) && g->sums
+		       ? summaries_add(&g->summaries,
+				       tally_at(g, g->found)->sum)
+		       : r;
 }
 
 static int add_doc(void *arg, uint32_t doc)
@@ -127,7 +109,7 @@ static void grouping_release(struct grouping *g)
 	buf_release(&g->room);
 }
 
-static int add_current(void *state)
+int grouping_add_current(void *state)
 {
 	struct grouping *g = state;
 
@@ -190,8 +172,9 @@ static void free_lane(void *forked)
 	free(forked);
 }
 
-static const struct lane_ops scanning = {add_current, fork_lane, join_lane,
-					 free_lane};
+static const struct result_ops scanning = {grouping_add_current, fork_lane,
+					   join_lane, free_lane,
+					   grouping_add_rows};
 
 static int sum_selected(struct grouping *g)
 {

@@ -85,11 +85,23 @@ void mixture_add(struct value_mixture *m, struct slice key, struct slice json,
 		m->examples[kind] = example_of(json, hit);
 }
 
+/* A column's traits lack the digits that tell versions from amounts. */
+bool mixture_add_column(struct value_mixture *m, fact_set traits)
+{
+	if ((traits & (SHOWS_TENTHS | SHOWS_TENS)) != 0 || are_mixed(traits))
+		return false;
+	m->profile.traits |= traits;
+	m->is_mixed = are_mixed(value_profile_facts(&m->profile));
+	m->is_partial = true;
+	return true;
+}
+
 void mixture_join(struct value_mixture *m, const struct value_mixture *later)
 {
 	value_profile_join(&m->profile, &later->profile);
 	m->is_mixed = are_mixed(value_profile_facts(&m->profile));
 	m->several |= later->several;
+	m->is_partial |= later->is_partial;
 	if (later->first.len != 0)
 		compare_shapes(m, text_of(&later->first));
 	if (later->counts[MIXTURE_FIGURE] != 0)
@@ -155,6 +167,8 @@ int mixture_judge(const struct value_mixture *m, const struct scope *s,
 	const struct mixture_example *culprit = find_culprit(m);
 	char shown[3][KEY_TEXT_MAX];
 
+	if (m->is_partial && m->is_mixed)
+		return KV_EUNAVAILABLE;
 	if (rule->treatment != TREAT_AS_MISTAKE) {
 		*order = rule->treatment;
 		return 0;

@@ -23,6 +23,7 @@ struct value_mixture {
 	struct value_profile profile;
 	fact_set several; /* SEVERAL_SHAPES and SEVERAL_UNITS */
 	bool is_mixed;	  /* keys may not be in the order that is meant */
+	bool is_partial;  /* see mixture_add_column() */
 	uint64_t counts[MIXTURE_KINDS];
 	/* The start of the JSON text of the first value, and of each kind's. */
 	struct mixture_example {
@@ -37,6 +38,12 @@ struct value_mixture {
 void mixture_add(struct value_mixture *m, struct slice key, struct slice json,
 		 uint64_t hit);
 void mixture_join(struct value_mixture *m, const struct value_mixture *later);
+
+/* Stands for adding any values of a cached column with those traits, if they
+ * are in the order of their keys. Otherwise it returns false. If other values
+ * then make the member mixed, mixture_judge() fails, and the search is repeated
+ * without the caches. */
+bool mixture_add_column(struct value_mixture *m, fact_set traits);
 
 /* Whether that value would leave `is_mixed` false. The other traits of a time
  * or a JSON number matter only beside values of another kind. */

@@ -521,6 +521,77 @@ static int offer_current(void *state)
 			    : offer_with_key(o, (uint32_t)hit);
 }
 
+/* Whether codes can stand for the values of every sort key that is judged. */
+static bool add_columns(struct ordering *o, const struct column_rows *rows)
+{
+	bool is_ordered = o->by.n != 0 && o->orders[0] == TREAT_AS_KEYS;
+
+	for (size_t k = 0; is_ordered && k < o->by.n; k++)
+		is_ordered =
+			o->orders[k] != TREAT_AS_KEYS ||
+			mixture_add_column(
+				&o->mixtures[k],
+				column_find(rows->file, o->paths[k])->traits);
+	return is_ordered;
+}
+
+/* Whether two codes are spellings of one value. */
+static bool are_tied(struct ordering *o, const struct column *c, uint32_t a,
+		     uint32_t b)
+{
+	const struct slice first = column_key(c, a, &o->room);
+	const struct slice second = column_key(c, b, &o->further.key);
+
+	return buf_failed(&o->room) || buf_failed(&o->further.key) ||
+	       slice_eq(scalar_value(first), scalar_value(second));
+}
+
+/* Removes the rows that enough others precede by the first sort key. */
+static int keep_best_rows(struct ordering *o, struct column_rows *rows)
+{
+	const struct column c = *column_find(rows->file, o->paths[0]);
+	const char blank = SCALAR_BLANK;
+	const uint32_t end = column_seek(&c, slice_of(&blank, 1), &o->room);
+	const uint32_t step = o->first.descending ? UINT32_MAX : 1;
+	const uint32_t best = o->first.descending ? end - 1 : CODE_SCALARS;
+	uint32_t *counts = rows_count_codes(rows, &c), taken = 0;
+	const size_t n = rows->n;
+	size_t before = 0;
+
+	if (counts == NULL)
+		return KV_ENOMEM;
+	for (uint32_t code = best;
+	     taken < end - CODE_SCALARS &&
+	     (before < o->wanted || are_tied(o, &c, code - step, code));
+	     code += step, taken++)
+		before += counts[code];
+	free(counts);
+	if (before < o->wanted) /* then rows without a value count too */
+		return 0;
+	rows->n = 0;
+	for (size_t i = 0; i < n; i++) {
+		rows->list[rows->n] = rows->list[i];
+		rows->n +=
+			(column_code(&c, rows->list[i]) - best) * step < taken;
+	}
+	return buf_failed(&o->room) ? no_memory() : 0;
+}
+
+static int offer_rows(void *state, struct column_rows *rows)
+{
+	struct ordering *o = state;
+	int r = 0;
+
+	for (size_t k = 0; r == 0 && k < o->by.n; k++)
+		r = rows_divert(rows, o->paths[k], offer_current, o);
+	if (r == 0 && rows->n > o->wanted && add_columns(o, rows))
+		r = keep_best_rows(o, rows);
+	rows_prefetch(rows);
+	for (size_t i = 0; r == 0 && i < rows->n; i++)
+		r = rows_visit(rows, rows->list[i], offer_current, o);
+	return r;
+}
+
 static void free_lane(void *forked)
 {
 	ordering_release(forked);
@@ -574,8 +645,8 @@ static int join_lane(void *state, void *forked)
 
 static int offer_anew(struct ordering *o)
 {
-	static const struct lane_ops ops = {offer_current, fork_lane, join_lane,
-					    free_lane};
+	static const struct result_ops ops = {offer_current, fork_lane,
+					      join_lane, free_lane, offer_rows};
 	int r;
 
 	o->offers.len = o->values.len = 0;

@@ -11,7 +11,8 @@
  */
 #include "search/filter/select.h"
 
-#include "search/filter/evidence.h"
+#include "search/filter/select_rows.h"
+#include "search/query/hit_bits.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,9 +37,23 @@ struct selecting {
 	struct doc_set found, suspects;
 
 	/* Of a scan. */
-	const struct lane_ops *ops;
+	const struct result_ops *ops;
 	void *state;
 };
+
+static void count_siblings(const struct selecting *x)
+{
+	for (size_t i = x->n; i-- > 0;) {
+		struct condition *c = &x->conditions[i];
+
+		c->siblings = 1;
+		if (i + 1 < x->n &&
+		    search_is_alternative(x->scope->query, i + 1) &&
+		    c[1].path == c->path && !c->is_key && !c[1].is_key &&
+		    c->operand.op >= WHERE_EQ && c[1].operand.op >= WHERE_EQ)
+			c->siblings += c[1].siblings;
+	}
+}
 
 /* Release it in any case. */
 static int selecting_init(struct selecting *x, const struct scope *s)
@@ -55,6 +70,7 @@ static int selecting_init(struct selecting *x, const struct scope *s)
 		r = condition_init(&x->conditions[x->n], s, q->where[x->n]);
 		x->evidence[x->n] = evidence_begin(&x->conditions[x->n]);
 	}
+	count_siblings(x);
 	return r;
 }
 
@@ -390,19 +406,38 @@ static int select_part(struct selecting *x, struct doc_set *set)
 	return r;
 }
 
-int select_documents(struct scope *s)
+/* Without documents. NULL: out of memory. */
+static struct doc_set *new_selection(const struct scope *s)
 {
 	struct doc_set *sets = calloc(s->nparts + 1ull, sizeof(*sets));
+
+	for (unsigned i = 0; sets != NULL && i < s->nparts; i++)
+		sets[i].part = s->parts[i];
+	return sets;
+}
+
+int select_all(struct scope *s)
+{
+	s->selected = new_selection(s);
+	for (unsigned i = 0; s->selected != NULL && i < s->nparts; i++) {
+		doc_set_add_all(&s->selected[i]);
+		if (s->selected[i].failed)
+			return no_memory();
+	}
+	return s->selected != NULL ? 0 : no_memory();
+}
+
+int select_documents(struct scope *s)
+{
+	struct doc_set *sets = new_selection(s);
 	struct selecting x;
 	int r;
 
 	if (sets == NULL)
 		return no_memory();
 	r = selecting_init(&x, s);
-	for (; x.part < s->nparts && r == 0; x.part++) {
-		sets[x.part].part = s->parts[x.part];
+	for (; x.part < s->nparts && r == 0; x.part++)
 		r = select_part(&x, &sets[x.part]);
-	}
 	r = selecting_end(&x, r);
 	s->selected = sets;
 	return r;
@@ -451,9 +486,12 @@ static bool is_dismissed(struct selecting *x, struct slice value)
 {
 	bool fails = false, all_fail = true; /* of the current alternatives */
 
-	for (size_t i = 0; i < x->n; i++) {
-		bool is_settled = x->evidence[i].wanted == 0;
+	for (size_t i = 0, end; i < x->n; i = end) {
+		bool is_settled = true;
 
+		end = i + x->conditions[i].siblings;
+		for (size_t j = i; j < end; j++)
+			is_settled &= x->evidence[j].wanted == 0;
 		if ((!is_settled || (!fails && all_fail)) &&
 		    !evidence_dismisses(&x->evidence[i], &x->conditions[i],
 					value, &x->room)) {
@@ -461,7 +499,7 @@ static bool is_dismissed(struct selecting *x, struct slice value)
 				return false;
 			all_fail = false;
 		}
-		if (search_is_alternative(x->scope->query, i + 1))
+		if (search_is_alternative(x->scope->query, end))
 			continue;
 		fails |= all_fail;
 		all_fail = true;
@@ -482,8 +520,40 @@ static int filter_document(void *state)
 		r = test_document(x, scan->hit);
 	if (r != PASSES)
 		return r;
+	if (scan->matches != NULL && !hit_bits_have(scan->matches, scan->hit))
+		return 0;
 	scan->count++;
 	return x->ops != NULL ? x->ops->visit(x->state) : 0;
+}
+
+static void keep_matches(struct column_rows *rows, const struct hit_bits *bits)
+{
+	const size_t n = rows->n;
+
+	rows->n = 0;
+	for (size_t i = 0; i < n; i++) {
+		rows->list[rows->n] = rows->list[i];
+		rows->n += hit_bits_have(bits, rows_hit(rows, rows->list[i]));
+	}
+}
+
+static int filter_cached(void *state, struct scan_range range)
+{
+	struct selecting *x = state;
+	struct log_scan *scan = x->scope->scan;
+	struct column_rows rows;
+	int r = rows_begin(&rows, x->scope, range);
+
+	if (r == 0)
+		r = select_rows(&rows, &(struct row_conditions){
+					       x->conditions, x->evidence, x->n,
+					       &x->room, filter_document, x});
+	if (r == 0 && scan->matches != NULL)
+		keep_matches(&rows, scan->matches);
+	scan->count += rows.n;
+	if (r == 0 && rows.n != 0 && x->ops != NULL)
+		r = x->ops->visit_rows(x->state, &rows);
+	return rows_end(&rows, r);
 }
 
 static void free_lane(void *forked)
@@ -529,10 +599,11 @@ static int join_lane(void *state, void *forked)
 	return x->ops != NULL ? x->ops->join(x->state, lane->state) : 0;
 }
 
-int select_scan(const struct scope *s, const struct lane_ops *ops, void *state)
+int select_scan(const struct scope *s, const struct result_ops *ops,
+		void *state)
 {
-	static const struct lane_ops filter = {filter_document, fork_lane,
-					       join_lane, free_lane};
+	static const struct lane_ops filter = {filter_document, filter_cached,
+					       fork_lane, join_lane, free_lane};
 	struct selecting x;
 	int r = selecting_init(&x, s);
 
@@ -543,6 +614,66 @@ int select_scan(const struct scope *s, const struct lane_ops *ops, void *state)
 	if (r == 0)
 		r = lanes_scan(s, &filter, &x);
 	return selecting_end(&x, r);
+}
+
+/* ---- a pass beside an index ---- */
+
+struct collector {
+	const struct hit_bits *bits;
+	const struct scope *scope;
+};
+
+static int collect_current(void *state)
+{
+	const struct collector *c = state;
+
+	hit_bits_add(c->bits, c->scope->scan->hit);
+	return 0;
+}
+
+static int collect_rows(void *state, struct column_rows *rows)
+{
+	const struct collector *c = state;
+
+	for (size_t i = 0; i < rows->n; i++)
+		hit_bits_add(c->bits, rows_hit(rows, rows->list[i]));
+	return 0;
+}
+
+static void *fork_collector(const void *state, const struct scope *lane)
+{
+	struct collector *c = malloc(sizeof(*c));
+
+	if (c != NULL)
+		*c = (struct collector){((const struct collector *)state)->bits,
+					lane};
+	return c;
+}
+
+/* The lanes share one set. */
+static int join_collector(void *, void *)
+{
+	return 0;
+}
+
+int select_by_pass(struct scope *s, struct log_scan *pass)
+{
+	static const struct result_ops ops = {collect_current, fork_collector,
+					      join_collector, free,
+					      collect_rows};
+	struct hit_bits bits;
+	int r = hit_bits_init(&bits, s->view);
+
+	s->scan = pass;
+	if (r == 0)
+		r = select_scan(s, &ops, &(struct collector){&bits, s});
+	s->scan = NULL;
+	if (r == 0 && (s->selected = new_selection(s)) == NULL)
+		r = no_memory();
+	if (r == 0)
+		r = hit_bits_select(&bits, s);
+	hit_bits_release(&bits);
+	return r;
 }
 
 /* ---- single values ---- */

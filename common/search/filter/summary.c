@@ -115,6 +115,18 @@ int summaries_add(struct summaries *x, size_t group)
 	return r;
 }
 
+int summaries_add_rows(struct summaries *x, const struct column_rows *rows,
+		       struct row_groups groups)
+{
+	int r = 0;
+
+	for (struct group_summary *y = x->list; r == 0 && y != x->list + x->n;
+	     y++)
+		r = adds(y) ? total_add_rows(&y->total, rows, groups)
+			    : extremes_add_rows(&y->extremes, rows, groups);
+	return r;
+}
+
 void summaries_join(struct summaries *x, const struct summaries *from)
 {
 	for (size_t i = 0; i < x->n; i++) {

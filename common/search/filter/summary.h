@@ -32,6 +32,10 @@ void summaries_clear(struct summaries *x);
 [[nodiscard]] int summaries_take(struct summaries *x, struct summaries *from,
 				 size_t group);
 [[nodiscard]] int summaries_add(struct summaries *x, size_t group);
+/* Reads and adds cached rows, whose codes for these members are plain. */
+[[nodiscard]] int summaries_add_rows(struct summaries *x,
+				     const struct column_rows *rows,
+				     struct row_groups groups);
 /* Adds what a fork has seen, apart from its groups. */
 void summaries_join(struct summaries *x, const struct summaries *from);
 

@@ -11,6 +11,8 @@
 #include "search/text/rules.h"
 
 #include <assert.h>
+#include <stdckdint.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #define LIMB_DIGITS 6
@@ -265,6 +267,108 @@ int total_take(struct totalling *t, struct totalling *from, size_t group)
 	t->sum.skipped = sum->skipped;
 	for (int i = sum->from; i < sum->to && r == 0; i++)
 		r = add_limb(t, &t->sum, i, *limb(from, sum, i));
+	return r;
+}
+
+/* ---- cached rows ---- */
+
+/* Most numbers fit in an int64_t, as millionths. Those are the three limbs from
+ * this one on. */
+constexpr int FIRST_LIMB = (PLACES_MAX / LIMB_DIGITS) - 1;
+constexpr int64_t NO_AMOUNT = INT64_MIN;      /* it adds nothing */
+constexpr int64_t ODD_AMOUNT = INT64_MIN + 1; /* only total_add() can add it */
+
+struct subtotal {
+	int64_t amount;
+	uint64_t summed;
+};
+
+static int64_t amount_of_current(const struct totalling *t)
+{
+	int64_t amount = 0;
+
+	if (t->sum.skipped != 0 || t->sum.summed == 0)
+		return t->sum.skipped != 0 ? ODD_AMOUNT : NO_AMOUNT;
+	for (int i = t->sum.from; i < t->sum.to; i++) {
+		static const int64_t units[] = {1, LIMB_BASE,
+						(int64_t)LIMB_BASE * LIMB_BASE};
+		const int64_t value = *limb(t, &t->sum, i);
+
+		if (i >= FIRST_LIMB && i < FIRST_LIMB + 3)
+			amount += value * units[i - FIRST_LIMB];
+		else if (value != 0)
+			return ODD_AMOUNT;
+	}
+	return amount;
+}
+
+static int read_code(struct totalling *t, const struct column_rows *rows,
+		     const struct column *c, uint32_t code)
+{
+	rows_open_token(rows, c, code);
+	return total_read(t, t->scope->scan->hit, t->scope->json);
+}
+
+/* Sets the amount of each code that a row has. */
+static int read_amounts(struct totalling *t, const struct column_rows *rows,
+			const struct column *c, int64_t *amounts)
+{
+	uint32_t *counts = rows_count_codes(rows, c);
+	int r = counts != NULL ? 0 : KV_ENOMEM;
+
+	for (uint32_t code = CODE_NO_OBJECT; r == 0 && code < c->ncodes; code++)
+		if (counts[code] != 0) {
+			r = read_code(t, rows, c, code);
+			amounts[code] = amount_of_current(t);
+		}
+	free(counts);
+	return r;
+}
+
+static int add_subtotal(struct totalling *t, size_t group, struct subtotal sub)
+{
+	struct exact_sum *sum = sum_of(t, group);
+	int r = 0;
+
+	if (sum == NULL)
+		return KV_ENOMEM;
+	sum->summed += sub.summed;
+	for (int i = FIRST_LIMB; r == 0 && sub.amount != 0; i++) {
+		r = add_limb(t, sum, i, sub.amount % LIMB_BASE);
+		sub.amount /= LIMB_BASE;
+	}
+	return r;
+}
+
+int total_add_rows(struct totalling *t, const struct column_rows *rows,
+		   struct row_groups groups)
+{
+	const struct column c = *column_find(rows->file, t->path);
+	int64_t *amounts = rows_calloc(rows, c.ncodes, sizeof(*amounts));
+	struct subtotal *subs = rows_calloc(rows, groups.n, sizeof(*subs));
+	int r = amounts != NULL && subs != NULL
+			? read_amounts(t, rows, &c, amounts)
+			: KV_ENOMEM;
+
+	for (size_t i = 0; r == 0 && i < rows->n; i++) {
+		const uint32_t code = column_code(&c, rows->list[i]);
+		const uint32_t group = groups.list[i];
+		int64_t sum;
+
+		if (group == GROUP_NONE || amounts[code] == NO_AMOUNT)
+			continue;
+		if (amounts[code] != ODD_AMOUNT &&
+		    !ckd_add(&sum, subs[group].amount, amounts[code]))
+			subs[group] =
+				(struct subtotal){sum, subs[group].summed + 1};
+		else if ((r = read_code(t, rows, &c, code)) == 0)
+			r = total_add(t, group);
+	}
+	for (size_t group = 0; r == 0 && group < groups.n; group++)
+		if (subs[group].summed != 0)
+			r = add_subtotal(t, group, subs[group]);
+	free(amounts);
+	free(subs);
 	return r;
 }
 

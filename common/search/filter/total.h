@@ -5,6 +5,7 @@
 #ifndef SEARCH_TOTAL_H
 #define SEARCH_TOTAL_H
 
+#include "search/column/rows.h"
 #include "search/query/answer.h"
 #include "search/text/json_values.h"
 
@@ -33,6 +34,10 @@ struct totalling {
 			     struct json_values *v);
 /* Adds that document to a group. KV_ENOMEM. */
 [[nodiscard]] int total_add(struct totalling *t, size_t group);
+/* Both of those for cached rows, whose codes must be plain. */
+[[nodiscard]] int total_add_rows(struct totalling *t,
+				 const struct column_rows *rows,
+				 struct row_groups groups);
 /* Makes a group of another totalling the current document. KV_ENOMEM. */
 [[nodiscard]] int total_take(struct totalling *t, struct totalling *from,
 			     size_t group);

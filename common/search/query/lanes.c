@@ -16,6 +16,9 @@
 #define LANES_MAX 16u
 #define LANE_BYTES_MIN ((uint64_t)4 << 20) /* about a millisecond */
 
+/* A cache is read this many times as fast as its part of the log. */
+constexpr uint64_t CACHE_GAIN = 8;
+
 struct lane {
 	struct log_scan scan; /* its ranges are the stretch */
 	const struct lane_ops *ops;
@@ -32,6 +35,34 @@ static struct scan_range *ranges_of(const struct log_scan *scan, size_t *n)
 {
 	*n = scan->ranges.len / sizeof(struct scan_range);
 	return (void *)scan->ranges.data;
+}
+
+static uint64_t cost_of(struct scan_range range)
+{
+	return (range.to - range.from) / (range.is_cached ? CACHE_GAIN : 1);
+}
+
+static int visit_ranges(const struct scope *s, const struct log_scan *of,
+			const struct lane_ops *ops, void *state)
+{
+	size_t n;
+	const struct scan_range *ranges = ranges_of(of, &n);
+	int r = 0;
+
+	for (size_t i = 0; i < n && r == 0; i++)
+		r = ranges[i].is_cached
+			    ? ops->visit_cached(state, ranges[i])
+			    : scan_range(s, ranges[i], ops->visit, state);
+	return r;
+}
+
+/* Where a range ends whose cost is about that. */
+static uint64_t end_of_share(const struct scope *s, struct scan_range range,
+			     uint64_t cost)
+{
+	return range.is_cached ? range.from + (CACHE_GAIN * cost)
+			       : view_guess_item(&s->view->segments[range.slot],
+						 range.from + cost, range.to);
 }
 
 /* False: out of memory. */
@@ -52,16 +83,13 @@ static bool cut(const struct scope *s, uint64_t share, struct lane *lanes,
 				lane++;
 				room = share;
 			}
-			if (lane < lanes + nlanes - 1 &&
-			    rest.to - rest.from > room)
-				piece.to = view_guess_item(
-					&s->view->segments[rest.slot],
-					rest.from + room, rest.to);
+			if (lane < lanes + nlanes - 1 && cost_of(rest) > room)
+				piece.to = end_of_share(s, rest, room);
 			buf_append(&lane->scan.ranges, &piece, sizeof(piece));
 			failed |= buf_failed(&lane->scan.ranges);
-			room -= MIN(room, piece.to - piece.from);
+			room -= MIN(room, cost_of(piece));
 			rest.from = piece.to;
-			rest.is_inside = true;
+			rest.is_inside = !rest.is_cached;
 		}
 	return !failed;
 }
@@ -70,8 +98,8 @@ static void *run_lane(void *arg)
 {
 	struct lane *lane = arg;
 
-	lane->result = scan_documents(&lane->scope, NULL, lane->ops->visit,
-				      lane->state);
+	lane->result =
+		visit_ranges(&lane->scope, &lane->scan, lane->ops, lane->state);
 	return NULL;
 }
 
@@ -81,6 +109,8 @@ static void start(struct lane *lane, const struct scope *s,
 	lane->ops = ops;
 	lane->view = log_view_fork(s->view);
 	lane->scan.prefixes = s->scan->prefixes;
+	lane->scan.columns = s->scan->columns;
+	lane->scan.matches = s->scan->matches;
 	lane->scope = (struct scope){.query = s->query,
 				     .view = lane->view,
 				     .scan = &lane->scan,
@@ -112,18 +142,14 @@ static int finish(struct lane *lane, const struct scope *s,
 	size_t n;
 	struct scan_range *ranges = ranges_of(&lane->scan, &n);
 	bool is_good = await(lane);
-	int r = 0;
 
 	if (n != 0 && ranges->is_inside &&
 	    ranges->from != s->scan->stopped_at) {
 		ranges->from = s->scan->stopped_at;
 		is_good = false;
 	}
-	if (!is_good) {
-		for (size_t i = 0; i < n && r == 0; i++)
-			r = scan_range(s, ranges[i], ops->visit, state);
-		return r;
-	}
+	if (!is_good)
+		return visit_ranges(s, &lane->scan, ops, state);
 	s->scan->stopped_at = lane->scan.stopped_at;
 	s->scan->count += lane->scan.count;
 	buf_append(sample, lane->scan.sample.data,
@@ -153,15 +179,15 @@ int lanes_scan(const struct scope *s, const struct lane_ops *ops, void *state)
 	int r;
 
 	for (size_t i = 0; i < nranges; i++)
-		bytes += ranges[i].to - ranges[i].from;
+		bytes += cost_of(ranges[i]);
 	n = (unsigned)MIN(bytes / LANE_BYTES_MIN, LANES_MAX);
+	buf_release(&s->scan->sample);
 	if (n < 2 || (n = MIN(n, thread_processors())) < 2)
-		return scan_documents(s, NULL, ops->visit, state);
+		return visit_ranges(s, s->scan, ops, state);
 	lanes = calloc(n, sizeof(*lanes));
 	if (lanes == NULL)
 		return no_memory();
 	r = cut(s, bytes / n, lanes, n) ? 0 : no_memory();
-	buf_release(&s->scan->sample);
 	for (unsigned i = 1; i < n && r == 0; i++)
 		start(&lanes[i], s, ops, state);
 	for (unsigned i = 0; i < n && r == 0; i++)

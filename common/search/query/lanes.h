@@ -10,6 +10,8 @@
 struct lane_ops {
 	/* Takes the current document of its scope. */
 	int (*visit)(void *state);
+	/* Takes the documents of a range that is_cached. */
+	int (*visit_cached)(void *state, struct scan_range range);
 	/* An empty state like that one, for another scope. NULL: out of memory.
 	 */
 	void *(*fork)(const void *state, const struct scope *lane);

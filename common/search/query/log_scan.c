@@ -82,12 +82,11 @@ static int check_skipped(const struct scope *s,
 	return 0;
 }
 
-__attribute__((flatten)) int scan_range(const struct scope *s,
-					struct scan_range range,
-					int (*fn)(void *arg), void *arg)
+__attribute__((flatten)) static int read_range(const struct scope *s,
+					       struct scan_range range,
+					       int (*fn)(void *arg), void *arg)
 {
 	const struct view_segment *vs = &s->view->segments[range.slot];
-	struct buf *sample = &s->scan->sample;
 	struct view_reader reader;
 	struct stored_item item;
 	uint64_t offset;
@@ -109,27 +108,49 @@ __attribute__((flatten)) int scan_range(const struct scope *s,
 		}
 		if (r == 0 && found && view_is_live(vs, offset))
 			r = open_document(s, range.slot, offset, &item);
-		if (r == FOUND && sample->len < SCAN_SAMPLE * sizeof(uint64_t))
-			buf_append(sample, &s->scan->hit, sizeof(uint64_t));
-		if (r == FOUND)
+		if (r == FOUND) {
+			scan_add_sample(s->scan, s->scan->hit);
 			r = fn(arg);
+		}
 	}
 	s->scan->hit = HIT_NONE;
 	s->scan->stopped_at = reader.at;
 	return r;
 }
 
-static int read_hit(const struct scope *s, uint64_t hit, int (*fn)(void *arg),
-		    void *arg)
+static int open_hit(const struct scope *s, uint64_t hit)
 {
 	uint64_t offset;
 	const struct view_segment *vs = hit_place(s, hit, &offset);
 	struct stored_item item;
-	int r = view_item(vs, offset, &item)
-			? open_document(s, (unsigned)(hit >> 32), offset, &item)
-			: scope_cannot_read(s, item.key);
+
+	return view_item(vs, offset, &item)
+		       ? open_document(s, (unsigned)(hit >> 32), offset, &item)
+		       : scope_cannot_read(s, item.key);
+}
+
+int scan_hit(const struct scope *s, uint64_t hit, int (*fn)(void *arg),
+	     void *arg)
+{
+	const int r = open_hit(s, hit);
 
 	return r == FOUND ? fn(arg) : r;
+}
+
+int scan_range(const struct scope *s, struct scan_range range,
+	       int (*fn)(void *arg), void *arg)
+{
+	int r;
+
+	if (!range.is_item)
+		return read_range(s, range, fn, arg);
+	r = open_hit(s, hit_of(range.slot, 0, (uint32_t)(range.from / 8)));
+	if (r == FOUND) {
+		scan_add_sample(s->scan, s->scan->hit);
+		r = fn(arg);
+	}
+	s->scan->hit = HIT_NONE;
+	return r;
 }
 
 int scan_documents(const struct scope *s, const struct buf *hits,
@@ -143,7 +164,7 @@ int scan_documents(const struct scope *s, const struct buf *hits,
 	if (hits == NULL)
 		buf_release(&s->scan->sample);
 	for (size_t i = 0; i < n && r == 0; i++)
-		r = hits != NULL ? read_hit(s,
+		r = hits != NULL ? scan_hit(s,
 					    ((const uint64_t *)(const void *)
 						     hits->data)[i],
 					    fn, arg)

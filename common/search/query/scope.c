@@ -88,10 +88,12 @@ static struct slice scanned_key(const struct scope *s, uint64_t hit)
 	const struct view_segment *vs;
 	struct stored_item item;
 
-	if (hit == s->scan->hit) /* a row_filter has no view */
-		return s->scan->key;
+	if (hit == s->scan->hit && s->scan->key.data != NULL)
+		return s->scan->key; /* a row_filter has no view */
 	vs = hit_place(s, hit, &offset);
-	/* It was verified before, and searching_end() notices a lost page. */
+	/* Damage is noticed by rows_end(), or as a lost page by
+	 * searching_end().
+	 */
 	return view_item(vs, offset, &item) ? item.key : slice_str("");
 }
 

@@ -56,6 +56,26 @@ static inline void json_values_init(struct json_values *v)
 /* Text that fails json_scan_valid() has no members. */
 void json_values_open(struct json_values *v, struct slice value);
 
+/* Instead, for members that are known already: begins a value without any. */
+static inline void json_values_assemble(struct json_values *v, bool is_object)
+{
+	v->start = "{";
+	v->end = v->start + is_object;
+	v->at = NULL;
+	v->n = v->next = v->layout_len = 0;
+	v->is_whole = true;
+}
+
+/* Adds a token to such a value. False: it has too many. */
+static inline bool json_values_put(struct json_values *v, uint64_t path,
+				   struct slice text)
+{
+	if (v->n == JSON_TOKENS_MAX)
+		return false;
+	v->tokens[v->n++] = (struct json_token){.path = path, .text = text};
+	return true;
+}
+
 /* For the functions below. False: there is no further token. */
 bool json_values_slide(struct json_values *v);
 void json_values_restart(struct json_values *v);

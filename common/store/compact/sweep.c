@@ -23,7 +23,8 @@ static uint64_t size_of(const struct store *s, const char *name)
 	return size;
 }
 
-/* Deletes them if that frees so many bytes. The next search rebuilds them. */
+/* Deletes them if that frees so many bytes. The next search rebuilds them. An
+ * engine in this process keeps its index. */
 static void drop_search_files(struct store *s, int64_t bytes)
 {
 	struct buf names = {0}, files = {0};
@@ -32,7 +33,9 @@ static void drop_search_files(struct store *s, int64_t bytes)
 	if (directory_list(s->fs, s->dir, &names) != 0)
 		buf_clear(&names);
 	NAMES_FOREACH (name, &names) {
-		if (!numbered_name_parse(name, STORE_SEARCH_PREFIX, &n))
+		if (!segment_name_is_cache(name) &&
+		    (s->secondary != NULL ||
+		     !numbered_name_parse(name, STORE_SEARCH_PREFIX, &n)))
 			continue;
 		bytes -= (int64_t)size_of(s, name);
 		buf_append(&files, name, strlen(name) + 1);
@@ -63,7 +66,7 @@ int store_make_room(struct store *s)
 		space_look_again(s, store_now(s));
 		again = space_is_wanted(s) && (tidy_end_wasted(s) || again);
 	}
-	if (sp->sum.surplus < goal && s->secondary == NULL)
+	if (sp->sum.surplus < goal)
 		drop_search_files(s, goal - sp->sum.surplus);
 	sp->goal = sp->checked_ms = 0;
 	sp->is_swept = true;

@@ -73,6 +73,13 @@ void demand_end(struct store *s);
 [[nodiscard]] int demand_seek(struct store *s, const struct range *range,
 			      struct slice after);
 
+/* The entries of the segments' indexes, which is at least the number of keys.
+ */
+static inline uint64_t demand_entries(const struct store *s)
+{
+	return s->demand->entries;
+}
+
 /* A program that keeps writing needs compaction, and so all keys. */
 static inline bool demand_has_written_much(const struct store *s)
 {

@@ -4,7 +4,8 @@
  *
  *	0	magic and version (8), checksum from byte 16 to the end of the
  *		rows (8), rows (8), last and next expiry time (8, 8)
- *	40	a row for each segment with records: number (8), end (8),
+ *	40	struct live_totals (5 times 8)
+ *	80	a row for each segment with records: number (8), end (8),
  *		offset and checksum of the last record (8, 8), words of the
  *		bitmap (8), their checksum (8)
  *		the bitmaps, in the order of the rows
@@ -20,11 +21,12 @@
 #include "store/secondary.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
-#define MAGIC "kvlive\0\1"
+#define MAGIC "kvlive\0\2"
 #define SUMMED_FROM 16u
-#define HEADER 40u
+#define HEADER 80u
 #define ROW 48u
 
 static uint64_t checksum(const struct store *s, const void *bytes, size_t size)
@@ -100,6 +102,10 @@ static bool load_from(struct store *s, struct file *f)
 	free(table);
 	snap->last_expiry_ms = get_le64(header + 24);
 	snap->next_expiry_ms = get_le64(header + 32);
+	snap->totals = (struct live_totals){
+		(enum totals_state)MIN(get_le64(header + 40), TOTALS_EXACT),
+		get_le64(header + 48), get_le64(header + 56),
+		get_le64(header + 64), get_le64(header + 72)};
 	return ok && !buf_failed(&snap->extents);
 }
 
@@ -176,6 +182,26 @@ bool liveness_list_extents(struct store *s)
 	return !buf_failed(&snap->extents);
 }
 
+/* The accounts still have the keys that have expired or are being reclaimed,
+ * and tombstones that later ones have replaced. */
+static struct live_totals totals_of_accounts(const struct store *s)
+{
+	struct live_totals t = {
+		.state = TOTALS_EXACT,
+		.keys = keydir_count(&s->keys),
+		.ttls = index_count(s->keys.expiries) - s->keys.system_expiries,
+		.live_bytes = segments_live_bytes(&s->segs),
+	};
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->tombstones != 0)
+			t.state = TOTALS_OF_KEYS;
+	if (s->segs.live.snapshot.last_expiry_ms != 0 ||
+	    !TAILQ_EMPTY(&s->history.ranges))
+		t.state = TOTALS_UNKNOWN;
+	return t;
+}
+
 static bool take_snapshot(struct store *s)
 {
 	struct live_snapshot *snap = &s->segs.live.snapshot;
@@ -184,8 +210,10 @@ static bool take_snapshot(struct store *s)
 
 	index_seek_before(s->keys.expiries, slice_of(&be, sizeof(be)), &last);
 	index_seek(s->keys.expiries, slice_of(&be, sizeof(be)), &next);
-	return expiry_at(&last, 0, &snap->last_expiry_ms) &&
-	       expiry_at(&next, UINT64_MAX, &snap->next_expiry_ms) &&
+	if (!expiry_at(&last, 0, &snap->last_expiry_ms))
+		return false;
+	snap->totals = totals_of_accounts(s);
+	return expiry_at(&next, UINT64_MAX, &snap->next_expiry_ms) &&
 	       liveness_list_extents(s);
 }
 
@@ -237,6 +265,11 @@ static bool save_to(struct store *s, struct file *f)
 		put_le64(table + 16, n);
 		put_le64(table + 24, snap->last_expiry_ms);
 		put_le64(table + 32, snap->next_expiry_ms);
+		put_le64(table + 40, snap->totals.state);
+		put_le64(table + 48, snap->totals.keys);
+		put_le64(table + 56, snap->totals.ttls);
+		put_le64(table + 64, snap->totals.live_bytes);
+		put_le64(table + 72, snap->totals.tombstone_bytes);
 		put_le64(table + 8,
 			 checksum(s, table + SUMMED_FROM, size - SUMMED_FROM));
 		ok = file_pwrite(f, table, size, 0) == 0;
@@ -250,19 +283,15 @@ static bool save_to(struct store *s, struct file *f)
 static void replace_file(struct store *s)
 {
 	char *path = directory_path(s->dir, STORE_LIVE_FILE);
-	char *tmp = directory_path(s->dir, STORE_LIVE_FILE ".tmp");
 	struct file *f;
 
-	if (path != NULL && tmp != NULL &&
-	    fs_replace_begin(s->fs, path, &f, NULL) == 0) {
-		bool ok = save_to(s, f);
-
-		file_close(f);
-		if (!ok || fs_rename(s->fs, tmp, path) != 0)
-			(void)fs_unlink(s->fs, tmp);
+	if (path != NULL && fs_replace_begin(s->fs, path, &f, NULL) == 0) {
+		if (save_to(s, f))
+			(void)fs_replace_lazily(s->fs, path, f);
+		else
+			fs_replace_abort(s->fs, path, f);
 	}
 	free(path);
-	free(tmp);
 }
 
 /* Then building the bitmaps adds little to its time, and the next search would

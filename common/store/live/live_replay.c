@@ -15,6 +15,7 @@
 #include "store/demand/demand.h"
 #include "store/live/liveness.h"
 #include "store/secondary.h"
+#include "txn/range.h"
 
 #include <stdcountof.h>
 #include <stdlib.h>
@@ -26,7 +27,9 @@
 /* Passes over the indexes that cost about as much as loading the keys. */
 #define PASSES_PER_LOAD 4u
 
-#define DELETED UINT64_MAX /* in place of a location */
+/* In replay.keys, in place of a location: the last item of that key is dead.
+ * The lower bits have its size if it is a tombstone. */
+#define DEAD (UINT64_MAX << 32)
 
 struct replay {
 	struct store *s;
@@ -46,6 +49,25 @@ static bool note_expiry(struct live_snapshot *snap, uint64_t ms, uint64_t now)
 	return ms > now;
 }
 
+/* `n` is 1 for an item that gets its bit, and -1 for one that loses it. */
+static void count_live(struct live_totals *t, struct slice key, location at,
+		       uint64_t n)
+{
+	t->live_bytes += n * location_size(at);
+	if (key_is_system(key))
+		return;
+	t->keys += n;
+	t->ttls += n * location_has_ttl(at);
+}
+
+/* What only a pass over all keys can account for. */
+static void doubt_bytes(struct store *s)
+{
+	struct live_totals *t = &s->segs.live.snapshot.totals;
+
+	t->state = MIN(t->state, TOTALS_OF_KEYS);
+}
+
 static int note_new(void *arg, const struct stored_item *item, uint64_t offset)
 {
 	struct replay *p = arg;
@@ -59,13 +81,31 @@ static int note_new(void *arg, const struct stored_item *item, uint64_t offset)
 	    (is_prefix_tombstone(item->key) &&
 	     !prefix_is_of_subkeys(tombstone_prefix(item->key))))
 		return KV_EUNAVAILABLE;
-	if (key_is_system(item->key))
+	if (is_prefix_tombstone(item->key) || key_is_subkey(item->key) ||
+	    (key_is_system(item->key) && item->flags & ITEM_TTL)) {
+		doubt_bytes(p->s);
 		return 0;
-	if (item->flags & ITEM_TOMBSTONE ||
-	    (item->flags & ITEM_TTL &&
-	     !note_expiry(snap, item->expires_ms, store_expiry_clock(p->s))))
-		l = DELETED;
+	}
+	if (item->flags & ITEM_TOMBSTONE)
+		l = DEAD | location_size(l);
+	else if (item->flags & ITEM_TTL &&
+		 !note_expiry(snap, item->expires_ms, store_expiry_clock(p->s)))
+		l = DEAD;
 	return index_put(p->keys, item->key, l, &existed, &old);
+}
+
+/* Takes an older item of a key that has a new one. False: out of memory. */
+static bool hide(struct replay *p, const struct index_entry *e)
+{
+	if (e->flags & ITEM_TOMBSTONE)
+		doubt_bytes(p->s);
+	if (!segment_is_live(p->seg, e->offset))
+		return true;
+	count_live(&p->s->segs.live.snapshot.totals, e->key,
+		   item_location(p->seg, e->offset, e->flags, e->expires_ms,
+				 e->size),
+		   (uint64_t)-1);
+	return segment_set_live(p->seg, e->offset, false);
 }
 
 static int hide_old(void *arg, const struct stored_item *item, uint64_t offset)
@@ -74,10 +114,17 @@ static int hide_old(void *arg, const struct stored_item *item, uint64_t offset)
 	location l;
 
 	p->s->segs.live.snapshot.replayed++;
-	if (!segment_is_live(p->seg, offset) ||
+	if ((!segment_is_live(p->seg, offset) &&
+	     !(item->flags & ITEM_TOMBSTONE)) ||
 	    !index_get(p->keys, item->key, &l))
 		return 0;
-	return segment_set_live(p->seg, offset, false) ? 0 : KV_ENOMEM;
+	return hide(p, &(struct index_entry){.key = item->key,
+					     .expires_ms = item->expires_ms,
+					     .offset = offset,
+					     .size = item->size,
+					     .flags = item->flags})
+		       ? 0
+		       : KV_ENOMEM;
 }
 
 /* Reads p->seg in [from, to); *last gets the offset of the last record. */
@@ -142,8 +189,8 @@ static bool hide_indexed(struct replay *p, struct segment_index *ix)
 		r = buf_failed(&key)
 			    ? KV_ENOMEM
 			    : segment_index_find(ix, buf_slice(&key), &e);
-		ok = r == 0 ||
-		     (r == 1 && segment_set_live(p->seg, e.offset, false));
+		e.key = buf_slice(&key);
+		ok = r == 0 || (r == 1 && hide(p, &e));
 	}
 	buf_release(&key);
 	return ok;
@@ -167,7 +214,9 @@ static bool hide_replaced(struct replay *p, const struct live_extent *x)
 static bool apply(struct replay *p, const struct live_extent *old)
 {
 	struct store *s = p->s;
+	struct live_totals *totals = &s->segs.live.snapshot.totals;
 	struct index_cursor cur;
+	struct buf key = {0};
 	bool ok = true;
 
 	s->segs.live.snapshot.saved = false;
@@ -178,9 +227,17 @@ static bool apply(struct replay *p, const struct live_extent *old)
 	for (; ok && cur.valid; index_next(&cur)) {
 		location l = index_cursor_location(&cur);
 
-		ok = l == DELETED || segment_set_live(store_segment(s, l),
-						      location_offset(l), true);
+		if ((l & DEAD) == DEAD) {
+			totals->tombstone_bytes += l & ~DEAD;
+			continue;
+		}
+		index_cursor_key(&cur, &key);
+		count_live(totals, buf_slice(&key), l, 1);
+		ok = !buf_failed(&key) &&
+		     segment_set_live(store_segment(s, l), location_offset(l),
+				      true);
 	}
+	buf_release(&key);
 	return ok;
 }
 
@@ -247,6 +304,7 @@ static bool lives(struct live_snapshot *snap, const struct index_entry *e,
  * Returns as merge_next(). */
 static int mark_batch(struct store *s, uint64_t now)
 {
+	struct live_snapshot *snap = &s->segs.live.snapshot;
 	location batch[256];
 	struct segment *seg;
 	struct index_entry e;
@@ -261,7 +319,10 @@ static int mark_batch(struct store *s, uint64_t now)
 			cache_prefetch(&seg->live_bits->words[word]);
 		batch[n] = item_location(seg, e.offset, e.flags, e.expires_ms,
 					 e.size);
-		n += lives(&s->segs.live.snapshot, &e, batch[n], now);
+		if (e.flags & ITEM_TOMBSTONE)
+			snap->totals.tombstone_bytes += location_size(batch[n]);
+		if (lives(snap, &e, batch[n], now))
+			count_live(&snap->totals, e.key, batch[n++], 1);
 	}
 	while (n-- > 0)
 		if (!segment_set_live(store_segment(s, batch[n]),
@@ -276,14 +337,17 @@ bool liveness_rebuild_to_save(struct store *s)
 	uint64_t now = store_expiry_clock(s);
 	int r;
 
-	if (demand_prepare(s) != 0 || !is_cheaper(s))
+	/* That also brings a writer's own records into the merge. */
+	if (demand_scan_prepare(s, false) != 0 || !is_cheaper(s))
 		return false;
 	liveness_forget(s);
 	*snap = (struct live_snapshot){
 		.next_expiry_ms = UINT64_MAX,
+		.totals.state = TOTALS_EXACT,
 		.replayed =
 			snap->replayed + s->demand->entries / PASSES_PER_LOAD,
 	};
+	s->demand->interrupted = true;
 	r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
 	while (r == 0 && (r = mark_batch(s, now)) == 1)
 		r = 0;
@@ -296,38 +360,54 @@ bool liveness_rebuild(struct store *s)
 	return !s->duties.writes && liveness_rebuild_to_save(s);
 }
 
-/* Appends their locations. Chunks would need bits too. */
+static bool has_more_entries(struct store *s, struct slice prefix, size_t most)
+{
+	struct buf end = {0};
+	bool has_more;
+
+	(void)prefix_end(prefix, &end);
+	has_more = buf_failed(&end) ||
+		   liveness_estimate(s, prefix, buf_slice(&end)) > most;
+	buf_release(&end);
+	return has_more;
+}
+
+/* Appends their locations, and starts reading those that are not in memory.
+ * Chunks would need bits too. */
 static bool list_few(struct store *s, struct slice prefix, size_t most,
-		     struct buf *list)
+		     uint64_t share, struct buf *list)
 {
 	const struct range range = {prefix, .limit = most};
+	const uint64_t bytes_max =
+		MAX(SECONDARY_LARGE / 4, segments_used_bytes(&s->segs) / share);
 	struct txn_cursor c = {0};
 	uint64_t bytes = 0;
 
-	if (demand_scan_prepare(s, false) != 0)
+	if (has_more_entries(s, prefix, most) ||
+	    demand_scan_prepare(s, true) != 0)
 		return false;
 	for (demand_scan_seek(s, &c, &range, slice_of(NULL, 0)); c.valid;
 	     demand_scan_next(s, &c)) {
 		location at = demand_scan_here(s);
 
 		bytes += location_size(at);
-		if (most-- == 0 || bytes > SECONDARY_LARGE / 4 ||
-		    location_is_typed(at))
+		if (most-- == 0 || bytes > bytes_max || location_is_typed(at))
 			return false;
+		(void)demand_scan_key(s, &(struct item){0});
 		buf_append(list, &at, sizeof(at));
 	}
 	return c.failed == 0 && demand_scan_end(s) == 0 && !buf_failed(list);
 }
 
-bool liveness_narrow(struct store *s, struct slice prefix, size_t most)
+bool liveness_narrow(struct store *s, struct slice prefix, size_t most,
+		     uint64_t share)
 {
 	struct liveness *v = &s->segs.live;
 	struct buf list = {0};
 	const location *all;
 
-	if (prefix.len == 0 || v->snapshot.valid ||
-	    !demand_can_scan(s, OP_SCAN) || !store_is_large(s) ||
-	    !list_few(s, prefix, most, &list)) {
+	if (v->snapshot.valid || !demand_can_scan(s, OP_SCAN) ||
+	    !store_is_large(s) || !list_few(s, prefix, most, share, &list)) {
 		buf_release(&list);
 		return false;
 	}

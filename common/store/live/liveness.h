@@ -33,9 +33,11 @@ void liveness_save(struct store *s);
  * the keys. False: the keys have to be loaded. */
 bool liveness_restore(struct store *s);
 /* Instead, for one search in a large store that is open for reading: sets only
- * the bits of the keys with that prefix. False: they are more than `most`, or
+ * the bits of the keys with that prefix. False: they are more than `most`,
+ * their items take more than both 2 MiB and one `share`-th of the log, or they
  * cannot be listed. */
-bool liveness_narrow(struct store *s, struct slice prefix, size_t most);
+bool liveness_narrow(struct store *s, struct slice prefix, size_t most,
+		     uint64_t share);
 /* Or: builds the bitmaps in one pass over the segments' indexes. False: the
  * keys have to be loaded, or that is cheaper than further passes. */
 bool liveness_rebuild(struct store *s);
@@ -68,6 +70,19 @@ static inline struct segment_index *live_index_of(const struct segment *seg)
 		return NULL;
 	return seg->index != NULL ? seg->index : seg->front;
 }
+
+/* ---- live_totals.c: false means that only a pass over the keys can tell ----
+ */
+
+/* A lower bound on the index entries between two keys, for which no entry is
+ * read. An empty `to` is no bound. */
+uint64_t liveness_estimate(struct store *s, struct slice from, struct slice to);
+/* The number of all keys, which holds before *until_ms. */
+bool liveness_count(struct store *s, uint64_t *keys, uint64_t *until_ms);
+/* Completes demand.census, if it can. */
+void liveness_take_census(struct store *s);
+/* Whether no key expires at that time or later. */
+bool liveness_nothing_expires(struct store *s, uint64_t from_ms);
 
 /* ---- log_view.c ---- */
 

@@ -21,6 +21,17 @@ bool store_is_large(const struct store *s)
 	return segments_used_bytes(&s->segs) >= SECONDARY_LARGE;
 }
 
+uint64_t store_written_bytes(const struct store *s)
+{
+	return s->stats.written_bytes;
+}
+
+bool store_has_word_index(const struct store *s)
+{
+	return directory_stat(s->fs, s->dir, STORE_SEARCH_FILE,
+			      &(struct fs_identity){}) == 0;
+}
+
 bool store_is_narrowed(const struct store *s)
 {
 	return s->segs.live.is_narrow;

@@ -105,6 +105,7 @@ bool reader_may_write(const char *name)
 {
 	return slice_has_prefix(slice_str(name),
 				slice_str(STORE_SEARCH_PREFIX)) ||
+	       segment_name_is_cache(name) ||
 	       strcmp(name, STORE_SEARCH_FILE ".tmp") == 0 ||
 	       strcmp(name, STORE_LIVE_FILE ".tmp") == 0;
 }

@@ -22,7 +22,7 @@ static bool is_disposable(const char *name)
 {
 	uint64_t n;
 
-	return spare_name_parse(name, &n) ||
+	return spare_name_parse(name, &n) || segment_name_is_cache(name) ||
 	       strcmp(name, STORE_SEARCH_FILE) == 0 ||
 	       strcmp(name, STORE_LIVE_FILE) == 0 ||
 	       numbered_name_parse(name, STORE_SEARCH_PREFIX, &n);

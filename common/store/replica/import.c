@@ -302,7 +302,7 @@ static bool is_replaced(const char *name, uint64_t segments)
 
 	return (segment_name_parse(name, &number, &kind) &&
 		(number == 0 || number > segments)) ||
-	       spare_name_parse(name, &number);
+	       segment_name_is_cache(name) || spare_name_parse(name, &number);
 }
 
 int import_clear(struct fs *fs, const char *dir)

@@ -12,6 +12,7 @@
 #include "store/stream/follow_impl.h"
 
 #include "segment/merge.h"
+#include "store/live/liveness.h"
 
 #include <stdlib.h>
 
@@ -87,6 +88,10 @@ int follow_report_expired(struct store *s, struct follow *f,
 
 	if (follow_logs_expiry(s) || f->due_ms > now_ms)
 		return 0;
+	if (liveness_nothing_expires(s, f->due_ms)) {
+		f->due_ms = UINT64_MAX;
+		return 0;
+	}
 	list = calloc(s->segs.nslots + 1, sizeof(struct segment *));
 	if (list == NULL)
 		return err_no_memory("the expired keys");

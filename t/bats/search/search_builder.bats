@@ -85,13 +85,11 @@ begin_waiting_search() {
 	assert_output 1500
 }
 
-@test "no search waits for an index that it cannot use or does not need" {
+@test "no filter waits for an index" {
 	other_builder busy
 	for _ in 1 2; do
 		assert_equal "$(timeout 120 kv-search -w n=7)" o:7
 	done
-	assert_equal "$(timeout 120 kv-search -w n=7 row)" o:7
-	assert_equal "$(timeout 120 kv-search -c row)" 1500
 }
 
 @test "a builder saves the index before its results are read" {
@@ -118,16 +116,5 @@ begin_waiting_search() {
 	assert_output 1500
 	run ! grep -E "$raised" trace
 	strace -o trace -e fcntl kv-search -c row
-	grep -E "$raised" trace
-}
-
-@test "a builder raises the flag for filters only if it indexes values" {
-	strace -o trace true || skip 'cannot trace here'
-	export ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0
-	raised='F_OFD_SETLK.*F_RDLCK.*l_start=1[0-9]{14},'
-	cp -a s copy
-	strace -o trace -e fcntl kv-search -d copy -c row
-	run ! grep -E "$raised" trace
-	strace -o trace -e fcntl kv-search -w n=7 row
 	grep -E "$raised" trace
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
-# A filter on a large directory reads the log until its members have an index,
-# and prints as it goes.
+# A filter on a large directory reads the log or its column caches, and prints as
+# it goes.
 # bats file_tags=full,tsan
 
 setup() {
@@ -49,48 +49,99 @@ questions() {
 	first_filter -p few: -w 'n>96'
 }
 
-@test "a repeated filter builds its index in steps, which gives the same answers" {
+has_caches() { [ -n "$(find s -name '*.col')" ]; }
+
+@test "a repeated filter caches its members, which gives the same answers" {
+	questions >cached
+	rm s/*.col
 	questions >answers
+	diff answers cached
 	first_filter -w n=1
-	for _ in 1 2; do
-		kv-search --columns n >/dev/null
-		kv-search -p o: --sum n
-	done
-	run ! has_index
+	run ! has_caches
 	kv-search -c -w n=2
-	has_index
-	first=$(cat s/search.* | wc -c)
-	kv-search -c -w n=3
-	(($(cat s/search.* | wc -c) > first))
-	[ ! -e s/kv.search ]
-	run ! grep -a row2 s/search.*
+	has_caches
+	run ! grep -a row2 s/*.col
 	questions | diff answers -
-	kv-search -w n=7 row7
+	for _ in 1 2; do
+		kv-search -w 'x~row*' --count-by u.c
+	done
 	questions | diff answers -
+	run ! has_index
+}
+
+# Each thread needs 32 MiB of cached log.
+@test "threads that share a cache take each of its rows once" {
+	export KV_DIR=large
+	awk 'BEGIN { for (i = 0; i < 24000; i++)
+		printf "o:%d\t{\"n\":%d,\"x\":\"%s%3000s\"}\n",
+			i, i % 4, i % 3 ? "elm" : "oak", "" }' | kv-set --bulk
+	[ -n "$(find large -name '*.col')" ]
+	assert_equal "$(kv-search -c -w 'n>=0')" 24000
+	assert_equal "$(kv-search --sum n)" 36000
+	assert_equal "$(kv-search -c -w n=1 oak)" 2000
+	assert_equal "$(kv-search --sum n oak)" 12000
 }
 
 index_files() { find s -name 'search.*' | sort; }
 
-@test "filters and searches for words keep each other's index" {
+@test "a filter never has the words indexed again" {
 	questions >answers
 	assert_equal "$(kv-search row7)" o:7
 	index_files >words
 	[ -s words ]
-	for _ in {1..14}; do
-		kv-search -c -w n=2
+	for _ in 1 2 3; do
+		assert_equal "$(kv-search -c -w n=2)" 30
+		assert_equal "$(kv-search -w n=7 row7)" o:7
+		assert_equal "$(kv-search --sum n 'row7 OR row8')" 15
+		assert_equal "$(kv-search --sort -n 'row7 OR row8')" $'o:8\no:7'
 	done
-	assert_equal "$(kv-search row8)" o:8
-	index_files >both
-	assert_equal "$(comm -12 words both)" "$(<words)"
-	run ! cmp words both
-	assert_equal "$(kv-search -c -w n=2)" 30
-	assert_equal "$(kv-search row9)" o:9
-	index_files | diff both -
+	run -1 kv-search -w n=8 row7
+	index_files | diff words -
 	questions | diff answers -
-	# An index of words with all members replaces both.
-	assert_equal "$(kv-search -w n=7 row7)" o:7
-	assert_equal "$(index_files | comm -12 both -)" ''
-	questions | diff answers -
+}
+
+@test "a search for words under a small prefix indexes nothing else" {
+	assert_equal "$(kv-search -p o:7 -c 'row7*')" 111
+	assert_equal "$(kv-search -p o:7 -w n=70 'row7*')" $'o:70\no:749'
+	assert_equal "$(kv-search -p o:7 --sum n 'row7 OR row8 OR row70')" 77
+	run -1 kv-search -p none: row7
+	run ! has_index
+	[ ! -e s/kv.search ]
+	# These are few keys too, but indexing them each time would take long.
+	assert_equal "$(kv-search -p o: -c 'row*')" 2886
+	has_index
+}
+
+@test "counts and statistics from the liveness file follow every write" {
+	export KV_DIR=large
+	seq 200000 | awk '{ printf "o:%d\t{\"id\":%d}\n", $1, $1 }' | kv-set --bulk
+	report() {
+		kv-get -c
+		kv-get -c -p o:
+		kv-get -c --range o:11 o:99
+		kv-stat --json | jq -en 'input | .nodes[0].keys'
+	}
+	check() {
+		report >saved
+		assert_equal "$(head -n 3 saved)" "$(kv-get -k | wc -l
+			kv-get -k -p o: | wc -l
+			kv-get -k --range o:11 o:99 | wc -l)"
+		rm large/kv.live
+		report | diff saved -
+	}
+	check
+	kv-set o:5 longer-than-it-was
+	kv-set a 1
+	kv-set --ttl 9000 z 1
+	kv-del o:6
+	check
+	kv-set o:6 back
+	kv-set --ttl 0.001 o:7 brief
+	kv-set --db 1 o:8 other
+	echo '{"key":"o:h","type":"hash","value":{"n":"1"}}' | kv-set --bulk --json
+	check
+	kv-del --prefix o:12
+	check
 }
 
 # bats test_tags=quick
@@ -99,6 +150,29 @@ index_files() { find s -name 'search.*' | sort; }
 	before=$(stat -c %i copy/kv.live)
 	assert_equal "$(kv-search -d copy -c -w n=5)" "$(kv-search -c -w n=5)"
 	assert_equal "$(stat -c %i copy/kv.live)" "$before"
+	[ -n "$(find copy -name '*.col')" ]
+}
+
+# bats test_tags=quick
+@test "an import of few but large rows is seen beside many small ones" {
+	export KV_DIR=two
+	seq 60000 | awk '{ printf "a:%d\t{\"v\":1}\n", $1 }' | kv-set --bulk
+	seq 2500 | awk '{ printf "b:%d\t{\"v\":1,\"x\":\"oak%4000s\"}\n", $1, "" }' |
+		kv-set --bulk
+	assert_equal "$(kv-get -c)" 62500
+	assert_equal "$(kv-search -c -w v=1)" 62500
+	assert_equal "$(kv-search -c oak)" 2500
+}
+
+@test "a repeated filter under a prefix does not cache other sheets" {
+	kv-get --dump -p o: | kv-set -d two --bulk
+	export KV_DIR=two
+	seq 200000 | awk '{ printf "p:%d\t{\"g\":%d}\n", $1, $1 % 2 }' | kv-set --bulk
+	before=$(ls -i two/*.col)
+	for _ in 1 2 3; do
+		assert_equal "$(kv-search -p p: -c -w g=1)" 100000
+	done
+	assert_equal "$(ls -i two/*.col)" "$before"
 }
 
 @test "rows that are printed as they are read are those of a server" {
@@ -140,23 +214,23 @@ index_files() { find s -name 'search.*' | sort; }
 	run -65 kv-search -p g: --sum n
 }
 
-@test "a filter under a small prefix never builds the index" {
+@test "a filter under a small prefix caches nothing" {
+	rm s/*.col
 	for _ in 1 2 3 4; do
 		assert_equal "$(kv-search -p few: -w n=96)" few:1
 	done
-	# More keys are read this way if all would have to be loaded otherwise.
 	seq -f 'some:%g	{"n":1}' 200 | kv-set --bulk
-	rm s/kv.live
 	for _ in 1 2 3; do
 		assert_equal "$(kv-search -p some: -c -w n=1)" 200
 	done
 	run -1 kv-search -p few: -w other=1
 	run -1 kv-search -p none: -w n=1
-	run ! has_index
+	run ! has_caches
 	assert_equal "$(kv-search row7)" o:7
 }
 
 @test "a damaged value is reported without the index too" {
+	rm s/*.col
 	flip_text s 'row2999\.'
 	for prefix in o: o:299; do
 		run first_filter -p $prefix -w n=80

@@ -4,6 +4,7 @@
 #include "check/simfs/simfs.h"
 #include "search/engine.h"
 #include "search/search.h"
+#include "store/demand/demand.h"
 #include "store/live/liveness.h"
 #include "store/log_view.h"
 #include "store/secondary.h"
@@ -135,6 +136,29 @@ static void end(void)
 	simfs_free(sim);
 }
 
+/* Totals that were saved or replayed are those of a new pass. */
+static void check_totals(void)
+{
+	const struct live_snapshot snap = s->segs.live.snapshot;
+	const struct live_totals *t = &s->segs.live.snapshot.totals;
+	uint64_t keys = 0, ttls = 0;
+
+	if (!snap.valid || snap.totals.state == TOTALS_UNKNOWN)
+		return;
+	for (unsigned key = 0; key < KEYS; key++) {
+		keys += model[key].end > now;
+		ttls += model[key].end > now && model[key].end != NEVER;
+	}
+	CHECK_INT(t->keys, keys);
+	CHECK_INT(t->ttls, ttls);
+	if (t->state != TOTALS_EXACT || !liveness_rebuild(s))
+		return;
+	CHECK_INT(t->live_bytes, snap.totals.live_bytes);
+	CHECK_INT(t->tombstone_bytes, snap.totals.tombstone_bytes);
+	s->segs.live.snapshot.replayed = snap.replayed;
+	s->segs.live.snapshot.saved = snap.saved;
+}
+
 /* A search finds exactly the live values. True: no keys had to be loaded. */
 static bool finds_the_model(void)
 {
@@ -162,6 +186,7 @@ static bool finds_the_model(void)
 	}
 	for (unsigned key = 0; key < KEYS; key++)
 		CHECK_INT(seen[key], model[key].end > now);
+	check_totals();
 	if (s->duties.is_program) {
 		CHECK_INT(store_sync(s), 0);
 		store_raise_expiry_floor(s);
@@ -254,6 +279,32 @@ static void a_few_writes_are_replayed(void)
 	drop_ten(20);
 	CHECK(!next_reader_makes_no_pass());
 	CHECK(next_reader_makes_no_pass());
+	end();
+}
+
+static void a_census_from_the_totals_reports_what_a_server_does(void)
+{
+	static char large[SECONDARY_LARGE];
+
+	begin(1 << 20, NEVER);
+	CHECK_INT(set_ttl("large", slice_of(large, sizeof(large)), 0), 0);
+	for (unsigned key = 0; key < 20; key += 4) {
+		struct txn_stats want, got;
+
+		put(key, now + 1000);
+		put(key + 1, NEVER);
+		drop(key + 2);
+		store_report(s, &want);
+		reopen(READER);
+		liveness_take_census(s);
+		CHECK(s->demand->census.is_done);
+		store_report(s, &got);
+		CHECK_INT(got.keys, want.keys);
+		CHECK_INT(got.keys_with_ttl, want.keys_with_ttl);
+		CHECK_INT(got.live_bytes, want.live_bytes);
+		CHECK_INT(got.tombstone_bytes, want.tombstone_bytes);
+		reopen(SERVER);
+	}
 	end();
 }
 
@@ -670,6 +721,7 @@ static void endless_indexing_does_not_starve_compaction(void)
 
 TEST_MAIN(T(a_store_that_was_never_searched_saves_nothing),
 	  T(a_second_search_makes_no_pass), T(a_few_writes_are_replayed),
+	  T(a_census_from_the_totals_reports_what_a_server_does),
 	  T(a_new_key_that_has_expired_is_replayed_and_stays_expired),
 	  T(saved_bitmaps_hide_no_key_before_its_expiry),
 	  T(a_reader_that_keeps_making_passes_loads_the_keys),
