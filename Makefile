@@ -77,7 +77,7 @@ VERSION := 0.10.0
 LAST_RELEASE := 1a280250
 # Every file of this commit has passed the linters, so CI checks only what differs
 # from it. Move it forward after a run of CI that has passed.
-LAST_LINTED := f394dae0
+LAST_LINTED := c52a852a
 # How much of the full tier CI runs for each change.
 CI_SAMPLES := KV_SIM_SEEDS=400 KV_CRASHTEST_STATES=10000
 # Changes only if kv.h breaks programs that are already linked.
