@@ -153,10 +153,12 @@ void primary_share_room(struct primary *p)
 	raft_set_full(p->core.raft, store_is_short(p->store) ||
 					    (p->fetch.misfits != 0 &&
 					     store_appended(p->store) == 0));
-	if (p->core.leads)
+	if (p->core.leads) {
 		refuse_if_short(p);
-	else
-		p->room.short_ms = 0;
+		return;
+	}
+	p->room.short_ms = 0;
+	store_log_refuse(p->store, NULL);
 }
 
 void primary_mind_room(struct primary *p)

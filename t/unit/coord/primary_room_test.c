@@ -5,6 +5,7 @@
 #include "primary_cluster.h"
 
 #include "fs/ballast.h"
+#include "store/store_internal.h"
 
 #include <string.h>
 
@@ -65,6 +66,37 @@ static void without_room_on_a_majority_it_is_refused_at_once(void)
 	while (r == 0 && i < 1000)
 		r = write_at(lead, i++);
 	CHECK_INT(r, KV_EFULL);
+	finish();
+}
+
+/* Or its next term would refuse writes without waiting for compaction. */
+static void a_leader_that_steps_down_forgets_that_it_refused_writes(void)
+{
+	unsigned i = 0, lead;
+	char heir[16];
+
+	begin_with((struct sim_options){.members = 3, .ballast = true});
+	set_many("before", 2000);
+	sim_run_ms(net, 1000);
+	lead = leader();
+	for (unsigned node = 1; node <= 3; node++)
+		fill(node, 0);
+	while (write_at(lead, i) == 0)
+		CHECK(i++ < 1000);
+	sim_run_ms(net, 1500);
+	lead = leader();
+	CHECK(sim_store(net, lead)->space.refuses[0] != '\0');
+	(void)snprintf(heir, sizeof(heir), "n%u", follower());
+	CHECK_INT(sim_call(net, lead,
+			   &(struct request){.op = OP_CLUSTER,
+					     .order = {CLUSTER_TRANSFER,
+						       slice_str(heir)}},
+			   5000)
+			  ->code,
+		  0);
+	sim_run_ms(net, 1000);
+	CHECK(leader() != lead);
+	CHECK_STR(sim_store(net, lead)->space.refuses, "");
 	finish();
 }
 
@@ -401,5 +433,6 @@ TEST_MAIN(T_FULL(an_erasure_may_use_the_last_reserve_but_a_snapshot_may_not),
 	  T(a_full_copy_on_write_disk_fails_no_node),
 	  T(a_sync_that_finds_no_space_fails_no_node),
 	  T_FULL(a_full_leader_refuses_nothing_that_others_have_room_for),
+	  T(a_leader_that_steps_down_forgets_that_it_refused_writes),
 	  T(without_room_on_a_majority_it_is_refused_at_once),
 	  T(a_leader_that_cannot_write_its_promises_leads_no_more))
