@@ -150,7 +150,9 @@ add_older() {
 		for _ in 1 2 3; do
 			assert_equal "$("$bin/kv-search" -w n=5)" k5
 		done
+		assert_equal "$("$bin/kv-search" -w n=5 5)" k5
 		[ -n "$(find s -name 'search.*')" ]
+		[ -n "$(find s -name '*.col')" ]
 		kv-serve --check
 		"$OLDER/build/kv-serve" --check
 	done
