@@ -87,13 +87,14 @@ static void a_leader_that_steps_down_forgets_that_it_refused_writes(void)
 	lead = leader();
 	CHECK(sim_store(net, lead)->space.refuses[0] != '\0');
 	(void)snprintf(heir, sizeof(heir), "n%u", follower());
-	CHECK_INT(sim_call(net, lead,
-			   &(struct request){.op = OP_CLUSTER,
-					     .order = {CLUSTER_TRANSFER,
-						       slice_str(heir)}},
-			   5000)
-			  ->code,
-		  0);
+	CHECK_INT(
+		sim_call(net, lead,
+			 &(struct request){.op = OP_CLUSTER,
+					   .order = {.kind = CLUSTER_TRANSFER,
+						     .node = slice_str(heir)}},
+			 5000)
+			->code,
+		0);
 	sim_run_ms(net, 1000);
 	CHECK(leader() != lead);
 	CHECK_STR(sim_store(net, lead)->space.refuses, "");
