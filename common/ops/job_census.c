@@ -92,8 +92,8 @@ static int find_marked(struct census *c)
 	return r != 0 ? r : c->t->failed;
 }
 
-/* Whoever may read a queue may learn that it has no dead letters in their usual
- * place. */
+/* A client with read access to a queue may learn that the default dead-letter
+ * prefix is empty, even without read access to that prefix. */
 static int find_letter(struct census *c)
 {
 	const struct rights *rights = c->t->rights;
